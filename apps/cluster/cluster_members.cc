@@ -23,6 +23,7 @@
 #include "runtime/tolerance.h"
 #include "services/status/readiness.h"
 #include "services/status/status_json.h"
+#include "runtime/node_profile.h"
 
 DEFINE_bool(learner, false, "keep the node as a learner, which replicates the log but does not vote");
 DEFINE_bool(force_removal, false,
@@ -232,12 +233,15 @@ int run_change(int argc, char** argv, CommandSpec spec, size_t names, const Oper
 // Runs an operation that removes `node`, and then says what that does not take away from its machine.
 std::string retire(ClusterOperator& cluster, const std::string& node, const std::function<std::string()>& operation) {
     if (std::string problem = cluster.look_with_leader(); !problem.empty()) return problem;
-    const Standing before = standing_of(best_informed(cluster.status())->raft().configuration(), node);
+    const pb::RaftConfiguration& members = best_informed(cluster.status())->raft().configuration();
+    const Standing before = nodes_of_host(members, node).empty() ? standing_of(members, node) : Standing::kVoter;
+    // The keys belong to the host, which stays.
+    const bool has_sibling = nodes_of_host(members, profile_of(members, node).host()).size() > 1;
     std::string problem = operation();
     if (!problem.empty() || before == Standing::kNone || FLAGS_check_redundancy) return problem;
     std::string text = str_cat(node, " still holds the data on its disks",
                                before == Standing::kHost ? "" : ", with all file metadata and user records", ".\n");
-    if (program_credentials() || program_security()) {
+    if (!has_sibling && (program_credentials() || program_security())) {
         text +=
             "Its keys still give full access: its certificate, and any cluster key and CA key.\n"
             "  If you have the machine: run `sandstore leave` there or erase the keys, and wipe its disks.\n"
@@ -280,13 +284,13 @@ int cluster_add(int argc, char** argv) {
 int cluster_remove(int argc, char** argv) {
     static const CommandSpec kSpec = spec_of(
         "cluster remove",
-        "Remove a node from the cluster. Its chunks and table replicas are first moved to other nodes, and a leader "
+        "Remove a node, or all nodes with this --host, from the cluster. Its chunks and table replicas are first moved to other nodes, and a leader "
         "transfers leadership. After a timeout they continue to move; `sandstore cluster add NODE` cancels the "
         "removal.",
-        "sandstore cluster remove NODE [flags]", 1, 1, "NODE",
+        "sandstore cluster remove NODE|HOST [flags]", 1, 1, "NODE",
         {"force=force_removal", "dry_run=check_redundancy", "shrink"});
     return run_change(argc, argv, kSpec, 1, [](ClusterOperator& cluster, const std::vector<std::string>& words) {
-        return retire(cluster, words[0], [&] { return cluster.remove(words[0], FLAGS_force_removal); });
+        return retire(cluster, words[0], [&] { return cluster.remove_node_or_host(words[0], FLAGS_force_removal); });
     });
 }
 

@@ -20,6 +20,7 @@ namespace {
 
 constexpr uint64_t kDriveHeartbeatUs = 500'000;
 constexpr uint64_t kEagerHeartbeatUs = 50'000;  // While the supervisor waits for a start or a drain.
+constexpr uint64_t kRepeatNewsUs = 10'000'000;
 constexpr uint64_t kOfflineReportUs = 4 * kDriveHeartbeatUs;
 
 // A server of an earlier release makes no promise until its operator chooses one.
@@ -93,6 +94,7 @@ Task<> keep_drive_link(cluster::Router& router, HttpServer& http, std::function<
     const int link = minio_mode().supervisor;
     std::optional<Task<>> settling;  // Until it is done, the cluster may store less than the server promises.
     std::optional<Task<>> growing;
+    uint64_t told_index = 0, tell_again_us = 0;
     bool is_draining = false;
     for (bool is_eager = true;;) {
         const uint64_t pause_us = is_eager ? kEagerHeartbeatUs : kDriveHeartbeatUs;
@@ -115,8 +117,13 @@ Task<> keep_drive_link(cluster::Router& router, HttpServer& http, std::function<
         heartbeat["hung"] = has_hung_disk(self);
         heartbeat["drained"] = is_draining && std::ranges::none_of(http.doors(), &HttpDoor::is_busy);
         heartbeat["removed"] = self.raft().removed() && !self.raft().configuration().removed().empty();
-        heartbeat["news"] = cluster_news(router, self);
-        heartbeat["news_index"] = Json::UInt64{self.raft().configuration_index()};
+        // The list of members is long and rarely changes. A link can drop a message, so it is repeated now and then.
+        if (is_eager || told_index != self.raft().configuration_index() || router.now_us() >= tell_again_us) {
+            heartbeat["news"] = cluster_news(router, self);
+            heartbeat["news_index"] = Json::UInt64{self.raft().configuration_index()};
+            if (!heartbeat["news"].isNull()) told_index = self.raft().configuration_index();
+            tell_again_us = router.now_us() + kRepeatNewsUs;
+        }
         // One node at a time can hold the announcement, and any may end.
         if (minio_mode().is_on) announce_http_address("", flag_value("http_listen"));
         send_drive_message(link, heartbeat);

@@ -65,7 +65,11 @@ void DriveSet::note_members(const ClusterNews& news) {
         const std::string id = record_->node_id(number);
         // The cluster forgets old removals, and `cluster add` undoes one.
         const bool was_removed = record_->retired.contains(number) || std::ranges::count(news.removed, id) > 0;
-        if (was_removed && std::ranges::count(news.members, id, &KnownMember::id) == 0) retired.insert(number);
+        if (std::ranges::count(news.members, id, &KnownMember::id) > 0) {
+            joining_.erase(number);
+        } else if (was_removed && !joining_.contains(number)) {
+            retired.insert(number);
+        }
     }
     if (std::exchange(record_->retired, retired) != retired) ++record_->revision;
 }
@@ -284,7 +288,7 @@ const HostGreeting* DriveSet::running_greeting() const {
 }
 
 std::string DriveSet::why_others_are_not(GreetingState state) const {
-    if (!greetings_) return "the other hosts have not been asked yet";
+    if (!greetings_) return "it asks the other hosts";
     std::string why;
     for (const HostGreeting& other : *greetings_) {
         if (other.state == state && other.list == wishes_.list) continue;
@@ -383,7 +387,7 @@ bool DriveSet::number_new_drive(size_t drive, std::string* reason) {
             *reason = too_many_drives();
             return false;
         }
-        ++record.highest;
+        joining_.insert(++record.highest);
         if (record.host.empty()) record.host = str_cat("host-", record.server.substr(0, 8));
     }
     // While a server is as it was created, its creation may be unfinished, and need this drive as a founder.
@@ -399,7 +403,7 @@ std::optional<DriveLabel> DriveSet::admit(size_t drive, std::string* reason) {
     std::optional<DriveContents>& found = drives_[drive].contents;
     if (!found) return std::nullopt;
     if (!record_ || !may_run()) {
-        *reason = waits_for_;
+        if (greetings_ || !needs_greetings()) *reason = waits_for_;
         return std::nullopt;
     }
     if (found->is_marked_new || (found->is_single && lacks_founder_)) {

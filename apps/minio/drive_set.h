@@ -101,6 +101,8 @@ class DriveSet {
     std::optional<std::vector<HostGreeting>> greetings_;
     ClusterNews news_;
     HostKeys keys_;
+    // New numbers that have not been seen as members. A removal of that ID was of an earlier host with this name.
+    std::set<uint32_t> joining_;
     uint32_t founders_ = 0;        // The highest DriveLabel::founders of this host.
     bool lacks_founder_ = false;   // The only founder has not stored its label yet. No other drive gets one before it.
     bool must_create_keys_ = false;

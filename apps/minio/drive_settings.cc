@@ -133,6 +133,9 @@ Environment DriveSettings::of_node(const Admission& admission, const NodeHistory
     if (label.is_metadata) node["SANDSTORE_METADATA_DRIVE"] = "true";
     if (!label.record.host.empty()) {
         node.emplace("SANDSTORE_HOST", label.record.host);
+        // A node that joins for a further vote would stay a learner with all metadata if another gets that vote. So it
+        // asks for one of the first three only, and the leader chooses the others (actors/placement/vote_plan.h).
+        if (label.founders == 0) node.emplace("SANDSTORE_VOTERS", "3");
         if (tolerate_ != 0) node.emplace("SANDSTORE_VOTERS", str_cat(2 * tolerate_ + 1));
     }
     for (const char* file : {"SANDSTORE_ACCESS_LOG", "SANDSTORE_AUDIT_FILE", "SANDSTORE_TRACE_FILE"}) {

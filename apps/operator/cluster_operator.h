@@ -24,6 +24,9 @@ enum class Standing { kNone, kVoter, kLearner, kHost, kJoining, kLeaving };
 Standing standing_of(const pb::RaftConfiguration& configuration, std::string_view node);
 std::string_view standing_name(Standing standing);  // "voter", "learner", "host" and so on.
 
+// The members whose --host is `host`. None if that is empty.
+std::vector<std::string> nodes_of_host(const pb::RaftConfiguration& configuration, std::string_view host);
+
 // The nodes NAME-0 to NAME-(replicas - 1), as a Kubernetes StatefulSet names its pods.
 struct NodeSetSize {
     std::string name;
@@ -57,6 +60,8 @@ class ClusterOperator {
     // Its chunks, and the replicas of tables, are moved to other nodes first. Where that cannot be, nothing changes,
     // unless `force`: then what is only there is lost, and that is said.
     [[nodiscard]] std::string remove(const std::string& node, bool force);
+    // As remove(), unless no member has that ID and some have it as their --host. Those are drained and removed together.
+    [[nodiscard]] std::string remove_node_or_host(const std::string& name, bool force);
     // Its chunks are moved to other nodes, and it gets no new ones: until undrain(), or for good when it is removed
     // then.
     [[nodiscard]] std::string drain(const std::string& node);
@@ -135,6 +140,7 @@ class ClusterOperator {
     // Carries out the planner's steps.
     std::string pursue(MembershipGoal goal, Until until = Until::kDone);
     MembershipStep plan_step(const MembershipGoal& goal);  // For the last status.
+    std::string remove_together(const std::vector<std::string>& nodes);
     std::string record_removals(const std::vector<std::string>& nodes);
     std::string carry_out(const MembershipStep& step, const MembershipGoal& goal);
     // Each shows the progress, and returns a problem if the time is over. It sets `stuck` if waiting cannot help.

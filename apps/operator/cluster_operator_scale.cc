@@ -1,4 +1,5 @@
-// ClusterOperator: removal of the highest-numbered nodes, before an orchestrator deletes them.
+// ClusterOperator: removal of several nodes: those of a host, or the highest-numbered ones before an orchestrator
+// deletes them.
 #include <algorithm>
 #include <charconv>
 
@@ -63,21 +64,49 @@ std::string ClusterOperator::scale_down(const std::vector<NodeSetSize>& sizes) {
     pb::RaftConfiguration after = after_departure(members, surplus, Departure::kRemove);
     after.mutable_candidates()->MergeFrom(after.hosts());  // As fill_voters() will do.
     if (!announce(surplus, std::move(after))) return "";
+    const std::string problem = remove_together(surplus);
+    return problem.empty() ? fill_voters() : problem;
+}
 
+std::vector<std::string> nodes_of_host(const pb::RaftConfiguration& configuration, std::string_view host) {
+    std::vector<std::string> nodes;
+    for (const std::string& node : members_of(configuration)) {
+        if (!host.empty() && profile_of(configuration, node).host() == host) nodes.push_back(node);
+    }
+    return nodes;
+}
+
+std::string ClusterOperator::remove_node_or_host(const std::string& name, bool force) {
+    if (std::string problem = look_with_leader(); !problem.empty()) return problem;
+    const pb::RaftConfiguration members = leader().configuration();
+    const std::vector<std::string> nodes = nodes_of_host(members, name);
+    if (nodes.empty() || members_of(members).contains(name)) return remove(name, force);
+    if (nodes.size() == members_of(members).size()) return str_cat(name, " is the only host; nothing was changed");
+    pb::RaftConfiguration after = after_departure(members, nodes, Departure::kRemove);
+    after.mutable_candidates()->MergeFrom(after.hosts());  // The leader gives them the free votes.
+    if (!announce(nodes, std::move(after))) return "";
+    if (!force) return remove_together(nodes);
+    for (const std::string& node : nodes) {
+        if (std::string problem = remove(node, true); !problem.empty()) return problem;
+    }
+    return "";
+}
+
+std::string ClusterOperator::remove_together(const std::vector<std::string>& nodes) {
     // All are marked first, so that no data moves to a node that leaves next. None is removed until all are empty, so
     // that a drain that fails leaves the membership as it was.
-    for (const std::string& node : surplus) {
+    for (const std::string& node : nodes) {
         const MembershipGoal goal{.kind = MembershipGoal::Kind::kDrain, .node = node};
         if (std::string problem = pursue(goal, Until::kDrainBegun); !problem.empty()) return problem;
     }
-    if (std::string problem = record_removals(surplus); !problem.empty()) return problem;
-    for (const std::string& node : surplus) {
+    if (std::string problem = record_removals(nodes); !problem.empty()) return problem;
+    for (const std::string& node : nodes) {
         if (std::string problem = drain(node); !problem.empty()) return problem;
     }
-    for (const std::string& node : surplus) {
+    for (const std::string& node : nodes) {
         if (std::string problem = remove(node, false); !problem.empty()) return problem;
     }
-    return fill_voters();
+    return "";
 }
 
 std::string ClusterOperator::record_removals(const std::vector<std::string>& nodes) {

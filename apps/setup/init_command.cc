@@ -117,8 +117,11 @@ void complete_secrets(NodeInstaller* installer, ClusterSecrets* secrets) {
     secrets->authority = *authority;
 }
 
-void set_up_first_node(NodeInstaller* installer) {
+void set_up_first_node(const std::vector<std::string>& drives, NodeInstaller* installer) {
     NodeSettings& settings = installer->settings();
+    settings.add_drives(drives);
+    if (FLAGS_adopt && !settings.drives().empty())
+        throw std::invalid_argument("--adopt takes --data-dir, not drives; `sandstore server` adds drives itself");
     if (const std::string members = installer->path_of("node/members"); exists(members)) {
         throw std::runtime_error(str_cat("this machine was a node of a cluster, according to ", members, ". Restore ",
                                          settings.path(), ", or for a new cluster first run `",
@@ -137,7 +140,7 @@ void set_up_first_node(NodeInstaller* installer) {
     installer->choose_names(addresses.empty() ? "" : addresses.front());
     installer->check_machine();
     settings.set_default("cluster_id", "sandstore-" + to_hex(random_bytes(3)));
-    settings.set("peers", str_cat(settings.get("node_id"), "=", settings.get("advertise")));
+    settings.set("peers", str_cat(settings.first_node(), "=", settings.get("advertise")));
     complete_secrets(installer, &secrets);
     installer->install(secrets);
     if (server && !exists(server->adoption_mark_path))
@@ -145,19 +148,20 @@ void set_up_first_node(NodeInstaller* installer) {
     if (server && !secrets.root) std::puts("The default credentials minioadmin:minioadmin are no longer accepted.");
 }
 
-void init_cluster(const std::vector<std::string>& /*arguments*/) {
+void init_cluster(const std::vector<std::string>& drives) {
     NodeInstaller installer;
     const NodeSettings& settings = installer.settings();
-    if (!settings.is_complete()) set_up_first_node(&installer);
-    const bool is_recreated = settings.is_complete() && recreate_lost_cluster(&installer);
+    if (!settings.is_complete()) set_up_first_node(drives, &installer);
+    const bool has_changed = settings.is_complete() && (installer.add_drives(drives) || recreate_lost_cluster(&installer));
     // A repeated run, as by a configuration tool, must not leave a further token each time.
-    const bool creates_token = installer.start(is_recreated) && !settings.is_complete();
+    const bool creates_token = installer.start(has_changed) && !settings.is_complete();
     const std::optional<std::string> token = creates_token ? installer.run_on_node({"token", "create"}) : std::nullopt;
+    const char* const own_drives = settings.drives().empty() ? "" : " DRIVE...";
     std::string text =
         token
             ? "\nTo add nodes within an hour, run this on each other host. The token is secret.\n    sandstore join " +
-                  *token
-            : str_cat("\nTo add nodes, create a token here, and run `sandstore join TOKEN` on each other host:\n    ",
+                  token->substr(0, token->find('\n')) + own_drives + "\n"
+            : str_cat("\nTo add nodes, create a token here, and run `sandstore join TOKEN", own_drives, "` on each other host:\n    ",
                       installer.command("token create"), "\n");
     const std::string advertise = settings.get("advertise"), http = settings.get("http_listen");
     const std::string console =
@@ -175,12 +179,16 @@ int init_command(int argc, char** argv) {
     const CommandSpec spec = {
         .name = "init",
         .summary = "Create a cluster with TLS, authentication and all interfaces, with this machine as its first node.",
-        .usage = "sandstore init [flags]",
+        .usage = "sandstore init [DRIVE...] [flags]",
         .groups = {{"Node", NodeSettings::flags()},
+{"Drives", {"metadata_drives"}},
                    {"Setup", {"cluster_id=init_cluster_id", "settings_file", "start=start_service", "adopt"}}},
+        .positionals_max = SIZE_MAX,
+        .positionals_name = "DRIVE",
         .notes =
             "Writes keys and sandstore.env to /etc/sandstore, and keeps your own settings in that file.\n"
-            "Running it again changes nothing.",
+            "With drives, as in /data{1...4}, the machine runs a node for each. On any host that was set up with drives,\n"
+            "it adds those that are new. Otherwise running it again changes nothing.",
         .command_line_only = {"start", "adopt"},
     };
     return run_setup_command(spec, argc, argv, init_cluster);

@@ -29,7 +29,13 @@ namespace {
 constexpr int kConnectBackAttempts = 3;
 constexpr int kConnectBackWaitMs = 3'000;
 
-JoinToken token_of_command(const std::vector<std::string>& arguments) {
+// Takes the token out of `words`, which leaves the drives.
+JoinToken token_of_command(std::vector<std::string>* words) {
+    std::vector<std::string> arguments;
+    if (!words->empty() && (FLAGS_token_file.empty() || words->front().starts_with(JoinToken::kPrefix))) {
+        arguments.push_back(words->front());
+        words->erase(words->begin());
+    }
     if (arguments.empty() == FLAGS_token_file.empty())
         throw std::invalid_argument(
             "give either a token or --token-file; `sandstore token create` on a node prints one");
@@ -41,13 +47,18 @@ JoinToken token_of_command(const std::vector<std::string>& arguments) {
 }
 
 // Returns the response of POST /join (join_service.h).
-Json::Value request_grant(const JoinToken& token, const std::string& address, const NodeSettings& settings) {
+Json::Value request_grant(const JoinToken& token, const std::string& address, const NodeInstaller& installer) {
+    const NodeSettings& settings = installer.settings();
     const std::string ca = fetch_unverified_ca(address);
     if (ca_fingerprint(ca) != token.fingerprint)
         throw std::runtime_error(
             str_cat(address, " does not have the CA that the token names, so the token was not sent"));
     Json::Value request;
-    request["node_id"] = settings.get("node_id");
+    request["node_id"] = settings.first_node();
+    if (!settings.drives().empty()) {
+        request["host"] = settings.get("node_id");
+        request["drives"] = Json::UInt64{settings.drives().size()};
+    }
     request["address"] = settings.get("advertise");
     const auto call = [&](bool is_probe) {
         request["probe"] = is_probe;
@@ -58,16 +69,25 @@ Json::Value request_grant(const JoinToken& token, const std::string& address, co
         return call(false);
     }
     // A member that the others cannot reach would count for write quorums, and so stop a cluster of one.
-    std::string error;
-    const FileDescriptor listener(open_listening_socket(settings.get("listen"), &error));
-    if (!listener.open()) throw NodeRefusal(error);
-    for (int attempt = 0; attempt < kConnectBackAttempts; ++attempt) {
-        call(true);
-        pollfd incoming{listener.number(), POLLIN, 0};
-        if (::poll(&incoming, 1, kConnectBackWaitMs) > 0) return call(false);
+    const std::vector<std::string> listened = installer.node_addresses("listen");
+    const std::vector<std::string> advertised = installer.node_addresses("advertise");
+    for (size_t i = 0; i < listened.size(); ++i) {
+        std::string error;
+        const FileDescriptor listener(open_listening_socket(listened[i], &error));
+        if (!listener.open()) throw NodeRefusal(error);
+        request["address"] = advertised[i];
+        bool is_reached = false;
+        for (int attempt = 0; attempt < kConnectBackAttempts && !is_reached; ++attempt) {
+            call(true);
+            pollfd incoming{listener.number(), POLLIN, 0};
+            is_reached = ::poll(&incoming, 1, kConnectBackWaitMs) > 0;
+        }
+        if (is_reached) continue;
+        throw NodeRefusal(str_cat("the cluster cannot connect to this machine at ", advertised[i],
+                                  "; open that port in the firewall, or set --advertise. Nothing was changed"));
     }
-    throw NodeRefusal(str_cat("the cluster cannot connect to this machine at ", settings.get("advertise"),
-                              "; open that port in the firewall, or set --advertise. Nothing was changed"));
+    request["address"] = advertised[0];
+    return call(false);
 }
 
 bool responds_quickly(const std::string& address) {
@@ -79,13 +99,13 @@ bool responds_quickly(const std::string& address) {
     }
 }
 
-Json::Value grant_from_any_node(const JoinToken& token, const NodeSettings& settings) {
+Json::Value grant_from_any_node(const JoinToken& token, const NodeInstaller& installer) {
     std::vector<std::string> addresses = token.addresses;
     if (addresses.size() > 1) std::ranges::rotate(addresses, std::ranges::find_if(addresses, responds_quickly));
     std::string problems;
     for (const std::string& address : addresses) {
         try {
-            return request_grant(token, address, settings);
+            return request_grant(token, address, installer);
         } catch (const NodeRefusal&) {
             throw;
         } catch (const std::runtime_error& why) {
@@ -130,7 +150,7 @@ void set_up_further_node(const JoinToken& token, NodeInstaller* installer) {
     installer->refuse_existing_data();
     installer->choose_names(own_host_for(token));
     installer->check_machine();
-    const Json::Value grant = grant_from_any_node(token, installer->settings());
+    const Json::Value grant = grant_from_any_node(token, *installer);
     apply_shared_settings(grant["settings"], &installer->settings());
     installer->install(secrets_in(grant));
 }
@@ -143,8 +163,9 @@ void refuse_if_removed(const NodeSettings& settings) {
     use_keys_of_node(settings);
     ClusterOperator cluster(servers_of_own_cluster(settings), kRemovalCheckUs, [](const std::string&) {});
     if (!cluster.look_with_leader().empty()) return;
-    const std::string id = settings.get("node_id");
+    const std::string id = settings.first_node();
     const pb::RaftConfiguration& members = best_informed(cluster.status())->raft().configuration();
+    if (!settings.drives().empty() && !nodes_of_host(members, settings.get("node_id")).empty()) return;
     const bool has_removed_name = std::ranges::count(members.removed(), id, &pb::RaftStorage::id) > 0;
     if (!has_removed_name || standing_of(members, id) != Standing::kNone) return;
     throw std::runtime_error(str_cat(id, " was removed from the cluster, and nothing was changed. To add it again, ",
@@ -152,15 +173,16 @@ void refuse_if_removed(const NodeSettings& settings) {
                                      "` on a member; to retire it, run `sandstore leave`"));
 }
 
-void join_cluster(const std::vector<std::string>& arguments) {
-    const JoinToken token = token_of_command(arguments);
+void join_cluster(std::vector<std::string> arguments) {
+    const JoinToken token = token_of_command(&arguments);
     NodeInstaller installer;
     const NodeSettings& settings = installer.settings();
     if (FLAGS_refresh_keys) {
         if (!settings.is_complete()) throw std::runtime_error("this machine is not a node yet; omit --refresh-keys");
-        return installer.refresh_keys(secrets_in(grant_from_any_node(token, settings)));
+        return installer.refresh_keys(secrets_in(grant_from_any_node(token, installer)));
     }
     if (!settings.is_complete()) {
+        installer.settings().add_drives(arguments);
         set_up_further_node(token, &installer);
     } else if (ca_fingerprint(pem_in(settings.get("tls_ca"))) != token.fingerprint) {
         throw std::runtime_error(
@@ -171,7 +193,7 @@ void join_cluster(const std::vector<std::string>& arguments) {
     } else {
         refuse_if_removed(settings);
     }
-    installer.start();
+    installer.start(settings.is_complete() && installer.add_drives(arguments));
     std::printf(
         "\nVotes and replicas follow automatically once there are three nodes; until then, only the first\n"
         "node stores data. This waits for them:\n    %s\n",
@@ -184,12 +206,14 @@ int join_command(int argc, char** argv) {
     const CommandSpec spec = {
         .name = "join",
         .summary = "Add this machine to a cluster that `sandstore init` has created.",
-        .usage = "sandstore join [TOKEN] [flags]",
+        .usage = "sandstore join [TOKEN] [DRIVE...] [flags]",
         .groups = {{"Setup", {"token_file", "refresh_keys", "settings_file", "start=start_service"}},
-                   {"Node", NodeSettings::flags()}},
-        .positionals_max = 1,
+                   {"Node", NodeSettings::flags()},
+{"Drives", {"metadata_drives"}}},
+        .positionals_max = SIZE_MAX,
         .positionals_name = "TOKEN",
-        .notes = "`sandstore token create` on a node prints a token. Running this command again changes nothing.",
+        .notes = "`sandstore token create` on a node prints a token. With drives, as in /data{1...4}, the machine runs a\n"
+"node for each. Running this command again changes nothing, except that it adds drives that are new.",
         .command_line_only = {"start", "refresh_keys"},
     };
     return run_setup_command(spec, argc, argv, join_cluster);

@@ -22,6 +22,10 @@
 #include "services/http/request_access.h"
 #include "services/http/route_table.h"
 #include "services/status/http_server.h"
+#include "apps/minio/drive_list.h"
+#include "apps/operator/cluster_operator.h"
+#include "runtime/features/membership.h"
+#include "apps/gateways/minio_mode.h"
 
 namespace sandstore {
 namespace {
@@ -99,10 +103,11 @@ class JoinService {
         if (local.nodes().empty() || local.nodes(0).raft().configuration().voters().empty())
             return error_answer(503, "this node does not know the members yet");
         const std::string address = request["address"].asString();
-        const std::string conflict =
-            request.isMember("member_of")
-                ? why_no_refresh(request, local)
-                : conflict_with(local.nodes(0).raft().configuration(), request["node_id"].asString(), address);
+        const pb::RaftConfiguration& members = local.nodes(0).raft().configuration();
+        const bool refreshes = request.isMember("member_of");
+        std::string conflict =
+            refreshes ? why_no_refresh(request, local) : conflict_with(members, request["node_id"].asString(), address);
+        if (conflict.empty() && !refreshes) conflict = conflict_of_drives(request, members);
         if (!conflict.empty()) {
             audit(guest, make_status(pb::STATUS_EEXIST, conflict));
             return error_answer(409, conflict);
@@ -130,10 +135,22 @@ class JoinService {
     // For `join --refresh-keys`.
     static std::string why_no_refresh(const Json::Value& request, const pb::ClusterStatus& local) {
         const std::string node_id = request["node_id"].asString();
+        const pb::RaftConfiguration& members = local.nodes(0).raft().configuration();
         if (request["member_of"] == local.cluster_id() &&
-            members_of(local.nodes(0).raft().configuration()).contains(node_id))
+            (members_of(members).contains(node_id) || !nodes_of_host(members, json_string(request, "host").value_or("")).empty()))
             return "";
         return str_cat("this ", node_id, " is not a member of ", local.cluster_id(), ", so it gets no keys");
+    }
+
+    static std::string conflict_of_drives(const Json::Value& request, const pb::RaftConfiguration& members) {
+        if (!request["drives"].isUInt()) return "";
+        if (members.feature_level() < feature::kHostLabels)
+            return "a host with drives needs a newer feature level; first run `sandstore cluster raise-features`";
+        if (members_of(members).size() + request["drives"].asUInt() > kDrivesMax) return too_many_drives();
+        const std::string host = json_string(request, "host").value_or("");
+        if (nodes_of_host(members, host).empty()) return "";
+        return str_cat("the cluster already has a host ", host, "; choose another --node-id, or if that host is lost, ",
+                       "first run `sandstore cluster remove ", host, "`");
     }
 
     std::string conflict_with(const pb::RaftConfiguration& members, const std::string& node_id,
@@ -197,6 +214,7 @@ class JoinService {
         if (!hosts.empty()) settings["http_hosts"] = hosts;
         settings["cluster_id"] = local.cluster_id();
         settings["peers"] = peers_of(local.nodes(0).raft().configuration());
+        if (minio_mode().supervisor >= 0) settings.removeMember("voters");  // The supervisor may have set it.
         return settings;
     }
 

@@ -3,6 +3,7 @@
 //   GET  /ca.crt   the CA's certificates, for anyone
 //   POST /join     with "Authorization: Bearer ID:SECRET" of a join token and {"node_id", "address"}: returns the
 //                  cluster's keys and shared settings. With "probe": true it only connects to `address`.
+//                  A host with a node for each drive adds "host" and the number of its "drives".
 #pragma once
 
 #include "apps/common/modules.h"

@@ -46,10 +46,25 @@ void report_leaving(const std::string& text) {
     std::fprintf(stderr, "sandstore leave: %s\n", text.c_str());
 }
 
+bool has_drives_at_own_address(const pb::ClusterStatus& status, const NodeSettings& settings) {
+    const std::string host = settings.get("node_id"), advertised = settings.get("advertise");
+    const pb::RaftConfiguration& members = best_informed(status)->raft().configuration();
+    const std::vector<std::string> nodes = nodes_of_host(members, host);
+    const auto is_here = [&](const pb::NodeStatus& line) {
+        return std::ranges::count(nodes, line.id()) > 0 &&
+               line.address().starts_with(advertised.substr(0, advertised.rfind(':') + 1));
+    };
+    if (std::ranges::any_of(status.nodes(), is_here)) return true;
+    if (nodes.empty() || std::ranges::count(members.removed(), settings.first_node(), &pb::RaftStorage::id) > 0) return false;
+    throw std::runtime_error(str_cat("the host ", host, " is not at ", advertised, ". If it is this machine, first run ",
+                                     "`sandstore cluster remove ", host, "`"));
+}
+
 // False also if a newer host has this one's name. That host must not be removed in its place.
 bool is_this_host_a_member(const pb::ClusterStatus& status, const NodeSettings& settings) {
     const std::string id = settings.get("node_id");
     const pb::RaftConfiguration& members = best_informed(status)->raft().configuration();
+    if (!settings.drives().empty()) return has_drives_at_own_address(status, settings);
     if (standing_of(members, id) == Standing::kNone) return false;
     const auto line = std::ranges::find(status.nodes(), id, &pb::NodeStatus::id);
     if (line == status.nodes().end() || line->address() == settings.get("advertise")) return true;
@@ -88,8 +103,9 @@ void refuse_if_serving_with_others(const NodeSettings& settings) {
     const pb::ClusterStatus& status = cluster.status();
     const std::set<std::string> members = members_of(best_informed(status)->raft().configuration());
     const auto line = std::ranges::find(status.nodes(), id, &pb::NodeStatus::id);
+    const size_t own_drives = settings.drives().empty() ? 0 : nodes_of_host(best_informed(status)->raft().configuration(), id).size();
     const bool is_at_this_address = line != status.nodes().end() && line->address() == settings.get("advertise");
-    if (members.size() > 1 && members.contains(id) && is_at_this_address)
+    if ((members.size() > 1 && members.contains(id) && is_at_this_address) || (own_drives != 0 && own_drives < members.size()))
         throw std::runtime_error(str_cat(id, " is still a member, which the others may need. Nothing was changed. ",
                                          "Omit --force, or first run `sandstore cluster remove ", id, " --force`"));
 }
@@ -110,7 +126,7 @@ void hand_over_data(const NodeSettings& settings) {
     if (!is_this_host_a_member(contact.status(), settings)) return await_repairs_elsewhere(&cluster, timeout_us);
     if (flag_source("timeout") == "default") cluster.wait_while_progressing();
     cluster.set_departure_options({.shrink = FLAGS_leave_shrink});
-    std::string problem = cluster.remove(settings.get("node_id"), false);
+    std::string problem = cluster.remove_node_or_host(settings.get("node_id"), false);
     if (!problem.empty())
         str_append(&problem, " (a removal is forced with `sandstore cluster remove ", settings.get("node_id"),
                    "`, not with `leave`)");
@@ -184,7 +200,7 @@ void leave_cluster(const std::vector<std::string>& /*arguments*/) {
     std::printf("Erased this machine's keys for the cluster%s%s. %s\n", cluster.empty() ? "" : " ", cluster.c_str(),
                 is_stopped ? "The service is stopped and disabled." : "Stop the node if it is still running.");
     std::printf("%s and any chunk directories still hold data; wipe them before you give the disks away.\n",
-                settings.get("data_dir").c_str());
+                settings.get(settings.drives().empty() ? "data_dir" : "drives").c_str());
     std::puts("Mounts that use these keys store their data and unmount within seconds.");
     if (is_stopped && exists("/etc/systemd/system/timers.target.wants/sandstore-backup.timer"))
         std::puts("This machine ran the scheduled backups. Move sandstore-backup.timer to another node.");

@@ -72,6 +72,7 @@ void set_aside_content(const std::filesystem::path& directory) {
 
 bool recreate_lost_cluster(NodeInstaller* installer) {
     NodeSettings& settings = installer->settings();
+    if (!settings.drives().empty()) return false;
     std::vector<std::string> others = servers_of_own_cluster(settings);
     others.pop_back();
     if (!exists(settings.get("members_file")) || others.empty() || !has_never_joined(settings)) return false;

@@ -11,6 +11,7 @@
 #include <cstring>
 #include <ctime>
 #include <filesystem>
+#include <set>
 
 #include "actors/cluster/member_record.h"
 #include "apps/common/files.h"
@@ -32,6 +33,10 @@
 #include "services/crypto/certificate_chain.h"
 #include "services/crypto/certificate_facts.h"
 #include "services/crypto/node_certificate.h"
+#include "apps/minio/drive_contents.h"
+#include "apps/minio/drives_host.h"
+#include "apps/minio/mounts.h"
+#include "actors/chunk/disk_mark.h"
 
 DECLARE_string(data_dir);
 DECLARE_string(settings_file);
@@ -45,6 +50,7 @@ constexpr int64_t kRefreshedCertificateS = 86'400;
 constexpr const char* kListenFlags[] = {"listen",          "http_listen",   "s3_listen",
                                         "etcd_api_listen", "search_listen", "website_listen"};
 constexpr uint64_t kFreeBytesMin = uint64_t{64} << 20;
+constexpr size_t kHostsThatServeWithoutOne = 3;
 constexpr uint16_t kUnprivilegedPortMin = 1024;
 constexpr const char* kInputFileFlags[] = {"encryption_key_file", "encryption_former_key_file", "root_secret_key_file",
                                            "search_embeddings_key_file"};
@@ -82,7 +88,8 @@ bool has_privileged_port(const NodeSettings& settings) {
 bool holds_data(const std::string& directory) {
     if (!exists(directory)) return false;
     for (const auto& entry : std::filesystem::directory_iterator(directory)) {
-        if (entry.path().filename() != "lost+found" && entry.path().filename() != "LOCK") return true;
+        const std::string name = entry.path().filename();
+        if (name != "lost+found" && name != "LOCK" && name != kNewDiskFile) return true;
     }
     return false;
 }
@@ -110,7 +117,19 @@ std::string NodeInstaller::cluster_key_path() const {
     return settings_.get("cluster_key_file").empty() ? path_of("cluster.key") : settings_.get("cluster_key_file");
 }
 
+std::vector<std::string> NodeInstaller::node_addresses(std::string_view flag) const {
+    if (settings_.drives().empty()) return {settings_.get(flag)};
+    std::string error;
+    const std::optional<HostPort> first = parse_listen_address(settings_.get(flag), &error);
+    if (!first) throw std::runtime_error(error);
+    std::vector<std::string> addresses;
+    for (uint32_t number = 1; number <= settings_.drives().size(); ++number)
+        addresses.push_back(to_string(address_of_drive(*first, number)));
+    return addresses;
+}
+
 std::vector<std::string> NodeInstaller::data_directories() const {
+    if (!settings_.drives().empty()) return settings_.drives();
     std::vector<std::string> directories = split_servers(settings_.get("chunk_dirs"));
     directories.push_back(settings_.get("data_dir"));
     return directories;
@@ -133,7 +152,7 @@ std::vector<std::string> NodeInstaller::further_log_directories() const {
 void NodeInstaller::choose_names(const std::string& own_host) {
     const std::string name = machine_name();
     settings_.set_default("node_id", name.substr(0, name.find('.')));
-    if (const std::string id = settings_.get("node_id"); !is_node_name(id) || id == "localhost")
+    if (const std::string id = settings_.get("node_id"); !is_node_name(settings_.first_node()) || id == "localhost")
         throw std::runtime_error(str_cat("\"", id, "\" cannot be the ID of a node; choose one with --node-id"));
     if (const std::string roles = settings_.get("roles");
         !roles.empty() && roles.find("coordination") == std::string::npos)
@@ -162,6 +181,7 @@ void NodeInstaller::refuse_existing_data() const {
                                              settings_.path(), ", or run `", command("leave"), "` and empty ",
                                              directory, ". Nothing was changed"));
         }
+        if (!settings_.drives().empty()) check_new_drive(directory);
         throw std::runtime_error(
             str_cat(directory,
                     " is not empty, and nothing was changed. Choose another --data-dir; if it holds a single node's "
@@ -169,8 +189,60 @@ void NodeInstaller::refuse_existing_data() const {
     }
 }
 
+void NodeInstaller::check_new_drive(const std::string& directory) const {
+    if (holds_data(directory)) throw std::runtime_error(str_cat(directory, " is not empty, and nothing was changed"));
+    if (const std::string why = missing_mount(directory); !why.empty() && !exists(new_drive_mark(directory))) {
+        throw std::runtime_error(str_cat("cannot use ", directory, ": ", why, ". Mount it, or to use it as it is, run `touch ",
+                                         new_drive_mark(directory), "`. Nothing was changed"));
+    }
+    if (service_) ServiceAccess(*service_, has_systemd_).check_reachable(directory);
+}
+
+void NodeInstaller::prepare_new_drive(const std::string& directory) const {
+    make_directory(directory);
+    mark_drive_new(directory);
+    give_to_service(new_drive_mark(directory));
+}
+
+void NodeInstaller::allow_directories() const {
+    if (!has_systemd_) return;
+    std::vector<std::string> writable = data_directories();
+    for (const std::string& directory : further_log_directories()) writable.push_back(directory);
+    allow_service_directories(writable, settings_.drives().empty() ? settings_.get("data_dir") : "");
+}
+
+// Only a restart gives the service access to the new directories, and divides the memory anew.
+bool NodeInstaller::add_drives(const std::vector<std::string>& arguments) {
+    const std::vector<std::string> added = settings_.add_drives(arguments);
+    if (added.empty()) return false;
+    for (const std::string& directory : added) check_new_drive(directory);
+    std::string ignored;
+    const std::vector<KnownMember> members = members_in_text(read_settings_text(settings_.get("members_file"), &ignored).value_or(""));
+    if (members.size() + added.size() > kDrivesMax) throw std::runtime_error(too_many_drives());
+    const bool restarts = has_systemd_ && FLAGS_start_service && service_property("ActiveState") == "active";
+    std::set<std::string> hosts;
+    for (const KnownMember& member : members) hosts.insert(member.id.substr(0, member.id.rfind('-')));
+    if (restarts && hosts.size() >= kHostsThatServeWithoutOne && !run_on_node({"health", "--maintenance", "--whole-host", "--wait=1m"})) {
+        throw std::runtime_error(
+            "this host has to restart for new drives, but may not stop now; `sandstore status` says why. Nothing was "
+            "changed. With --no-start, you choose when to restart it");
+    }
+    for (const std::string& directory : added) prepare_new_drive(directory);
+    allow_directories();
+    write_settings();
+    if (restarts && run_program({"systemctl", "daemon-reload"}, &ignored)) control_service({"restart"});
+    if (!restarts) std::puts("The new drives join at the next start of this host's service.");
+    return true;
+}
+
 void NodeInstaller::check_machine() const {
     std::vector<FileDescriptor> sockets;
+    for (const std::string& directory : settings_.drives()) check_new_drive(directory);
+    const std::vector<std::string> of_nodes = node_addresses("listen");
+    for (size_t i = 1; i < of_nodes.size(); ++i) {
+        if (std::string error; !sockets.emplace_back(open_listening_socket(of_nodes[i], &error)).open())
+            throw std::runtime_error(str_cat(error, "; each drive needs a port, so choose another first one with --listen"));
+    }
     for (std::string flag : kListenFlags) {
         std::string error;
         if (settings_.get(flag).empty() ||
@@ -247,10 +319,9 @@ void NodeInstaller::install(const ClusterSecrets& secrets) {
             str_cat(file.path, " belongs to another cluster, and nothing was changed; move it away first"));
     }
     for (const std::string& directory : data_directories()) make_directory(directory);
-    std::vector<std::string> writable = data_directories();
+    for (const std::string& directory : settings_.drives()) prepare_new_drive(directory);
     for (const std::string& directory : further_log_directories()) {
         if (service_ && !exists(directory)) make_directory(directory);
-        writable.push_back(directory);
     }
     const std::string logs = is_default_ && geteuid() == 0 ? "/var/log/sandstore" : path_of("log");
     make_directory(logs);
@@ -271,7 +342,7 @@ void NodeInstaller::install(const ClusterSecrets& secrets) {
     make_directory(path_of("node"));
     write_certificate_of_node(secrets.authority);
     settings_.set("members_file", path_of("node/members"));
-    if (has_systemd_) allow_service_directories(writable, settings_.get("data_dir"));
+    allow_directories();
     write_settings();
     std::filesystem::remove(pending);
 }

@@ -32,8 +32,11 @@ class NodeInstaller {
     NodeInstaller();
 
     NodeSettings& settings() { return settings_; }
+    const NodeSettings& settings() const { return settings_; }
     std::string path_of(std::string_view name) const;  // In that directory.
     std::string cluster_key_path() const;
+    // The value of `flag`, "listen" or "advertise", for each node of this machine.
+    std::vector<std::string> node_addresses(std::string_view flag) const;
 
     // Fills in the node's ID and addresses. `own_host` is the default for the host of --advertise.
     void choose_names(const std::string& own_host);
@@ -41,6 +44,9 @@ class NodeInstaller {
     void check_machine() const;  // The ports are free, and the service could use the directories and key files.
     void install(const ClusterSecrets& secrets);
     void write_settings() const;
+    // On a host that is set up: makes those of the directories drives that are not yet, and restarts the service for
+    // them. Returns whether there were any.
+    bool add_drives(const std::vector<std::string>& arguments);
     // Replaces the keys of a member that has missed a key rotation, and restarts the service.
     void refresh_keys(const ClusterSecrets& secrets);
 
@@ -55,6 +61,9 @@ class NodeInstaller {
  private:
     std::vector<std::string> data_directories() const;
     std::vector<std::string> further_log_directories() const;  // Outside the directories that the service has anyway.
+    void check_new_drive(const std::string& directory) const;
+    void prepare_new_drive(const std::string& directory) const;
+    void allow_directories() const;
     void give_to_service(const std::string& path) const;
     void make_directory(const std::string& path) const;
     void write_certificate_of_node(const Certificate& authority);

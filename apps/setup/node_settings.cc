@@ -14,9 +14,10 @@
 #include "runtime/flag_environment.h"
 #include "runtime/input_text.h"
 #include "runtime/text.h"
+#include "apps/minio/drive_list.h"
 
 // These flags of a node have other defaults here.
-DEFINE_string(setup_node_id, "", "ID of this node; by default its host name");
+DEFINE_string(setup_node_id, "", "ID of this node, or with drives the stem of their nodes' IDs; by default its host name");
 DEFINE_string(
     setup_advertise, "",
     "address at which other nodes and clients reach this one; by default its IP address and the port of --listen");
@@ -108,6 +109,37 @@ void NodeSettings::set(std::string_view flag, const std::string& value) {
 
 void NodeSettings::set_default(std::string_view flag, const std::string& value) {
     variables_.emplace(variable_of_flag(flag), value);
+}
+
+std::vector<std::string> NodeSettings::drives() const {
+    return split_servers(str_cat(get("drives"), ",", get("metadata_drives")));
+}
+
+std::vector<std::string> NodeSettings::add_drives(const std::vector<std::string>& arguments) {
+    const std::vector<std::string> for_metadata = split_servers(flag_value("metadata_drives"));
+    if (arguments.empty() && for_metadata.empty()) return {};
+    if (flag_source("data_dir") != "default") throw std::invalid_argument("name either drives or --data-dir");
+    if (is_complete_ && get("drives").empty()) {
+        throw std::runtime_error(str_cat("this machine runs one node in ", get("data_dir"), ", and nothing was changed. ",
+                                         "For a node on each drive, run `sandstore leave` and join again with drives"));
+    }
+    std::vector<std::string> added;
+    for (const auto& [flag, patterns] : {std::pair("drives", &arguments), {"metadata_drives", &for_metadata}}) {
+        for (const std::string& given : patterns->empty() ? std::vector<std::string>() : expand_drives(*patterns)) {
+            const std::string drive = (std::filesystem::absolute(given) / "").lexically_normal().parent_path();
+            if (drive.find(',') != std::string::npos) throw std::invalid_argument(str_cat(drive, " has a comma in its name"));
+            if (std::ranges::count(drives(), drive) > 0) continue;
+            set(flag, str_cat(get(flag), get(flag).empty() ? "" : ",", drive));
+            added.push_back(drive);
+        }
+    }
+    if (get("drives").empty()) throw std::invalid_argument("--metadata-drives needs further drives for the data");
+    if (drives().size() > kDrivesMax) throw std::invalid_argument(too_many_drives());
+    return added;
+}
+
+std::string NodeSettings::first_node() const {
+    return get("node_id") + (get("drives").empty() ? "" : "-1");
 }
 
 void NodeSettings::add_http_hosts(const std::string& hosts) {

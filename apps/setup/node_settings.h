@@ -27,6 +27,14 @@ class NodeSettings {
     void set_default(std::string_view flag, const std::string& value);
     void add_http_hosts(const std::string& hosts);
 
+    // Of a host with a node for each drive: all its drives. Empty: the machine runs one node.
+    std::vector<std::string> drives() const;
+    // Adds the directories of `arguments` and of --metadata-drives that are not listed yet, and returns those. Throws
+    // std::invalid_argument.
+    std::vector<std::string> add_drives(const std::vector<std::string>& arguments);
+    // The ID of the machine's node, or of its first drive's. With drives, `node_id` itself is the host's name.
+    std::string first_node() const;
+
     // For a node whose settings file is lost, as after purging the package of release 0.5 or 0.6: sets its name, its
     // address and the paths of its keys from the files beside it. Returns false if they are not there.
     bool recover_from_key_files();

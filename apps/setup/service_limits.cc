@@ -147,8 +147,11 @@ void allow_service_directories(const std::vector<std::string>& directories, cons
             str_append(&paths, "ReadWritePaths=", quoted_for_unit("-" + directory), "\n");
     }
     if (paths.empty()) return;
-    write_drop_in(drop_in_path("sandstore-data.conf"),
-                  str_cat("[Unit]\nRequiresMountsFor=", quoted_for_unit(data_directory), "\n\n[Service]\n", paths));
+    // The supervisor of several drives stops its nodes itself, after their requests have ended.
+    const std::string head = data_directory.empty()
+                                 ? "[Service]\nKillMode=mixed\n"
+                                 : str_cat("[Unit]\nRequiresMountsFor=", quoted_for_unit(data_directory), "\n\n[Service]\n");
+    write_drop_in(drop_in_path("sandstore-data.conf"), head + paths);
 }
 
 bool allow_service_privileged_ports() {

@@ -42,7 +42,8 @@ void check_environment_file_syntax(const std::string& path, const std::string& t
 
 bool is_within_directory(const std::string& path, const std::string& directory);
 
-// Lets the service write to `directories`, and makes it wait for the file system of `data_directory`.
+// Lets the service write to `directories`, and makes it wait for the file system of `data_directory`. That is
+// empty on a host with a node for each drive, which must start without a drive that has failed.
 void allow_service_directories(const std::vector<std::string>& directories, const std::string& data_directory);
 
 // Lets the service listen on ports below 1024. Returns false if its drop-in was already there.

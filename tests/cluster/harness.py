@@ -102,6 +102,14 @@ def free_port():
             return port
 
 
+def free_ports(count):
+    """Returns the first of `count` consecutive ports, as for a host's drives."""
+    while True:
+        first = free_port()
+        if all(claim_port(port) for port in range(first + 1, first + count)):
+            return first
+
+
 def die_with_parent():
     """In the child: a test that is killed leaves nothing running."""
     ctypes.CDLL(None).prctl(1, signal.SIGKILL)

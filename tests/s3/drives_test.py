@@ -120,7 +120,7 @@ class Drives(DrivesTest):
         second.unlink()
         self.label(first, 1)
         self.assertIn("one of several drives", self.refusal(first))
-        self.assertIn("one of 4 drives, but 3", self.refusal(*self.drives[:3]))
+        self.assertIn("the host has 4, but 2 are named", self.refusal(*self.drives[:2]))
         (first / ".sandstore/own-credentials").touch()
         self.assertIn("its own credentials", self.refusal(variables={}))
         self.label(second, 2, "fedcba9876543210")
