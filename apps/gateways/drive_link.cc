@@ -93,7 +93,7 @@ Task<> settle_tolerance(cluster::Router& router, uint64_t until_us) {
 Task<> keep_drive_link(cluster::Router& router, HttpServer& http, std::function<bool()> is_starting) {
     const int link = minio_mode().supervisor;
     std::optional<Task<>> settling;  // Until it is done, the cluster may store less than the server promises.
-    std::optional<Task<>> growing;
+    std::optional<Task<>> growing, recoding;
     uint64_t told_index = 0, tell_again_us = 0;
     bool is_draining = false;
     for (bool is_eager = true;;) {
@@ -108,6 +108,7 @@ Task<> keep_drive_link(cluster::Router& router, HttpServer& http, std::function<
         const bool is_ready = not_ready(self).empty();
         if (is_ready && !settling) {
             suggest_tolerance(router, self);
+            recoding.emplace(drop_outgrown_coding(router));
             settling.emplace(settle_tolerance(router, UINT64_MAX));
         }
         if (!growing || growing->is_done()) growing.emplace(follow_growth(router, self));

@@ -17,6 +17,7 @@
 #include "runtime/tolerance.h"
 #include "services/objects/router.h"
 #include "services/status/readiness.h"
+#include "apps/common/drive_defaults.h"
 
 namespace sandstore {
 namespace {
@@ -24,6 +25,7 @@ namespace {
 constexpr uint64_t kFoundingPollUs = 50'000;
 // Hosts of very unequal size cannot spread their votes.
 constexpr uint64_t kFoundingVotesUs = 20'000'000;
+constexpr uint64_t kCodingRetryUs = 2'000'000;
 constexpr size_t kHostsForSpreadVotes = 3;
 
 bool has_founding_ended = false;
@@ -105,6 +107,28 @@ Task<> follow_growth(cluster::Router& router, pb::NodeStatus self) {
         co_return;
     }
     co_await router.ask_node("", pb::ACTOR_STATUS, 0, message_of(std::move(request)));
+}
+
+Task<> drop_outgrown_coding(cluster::Router& router) {
+    while (minio_mode().outgrown_drives != 0) {
+        try {
+            Message stat;
+            stat->mutable_query()->mutable_stat()->mutable_at()->set_path("/");
+            const Message reply = co_await router.ask_root(std::move(stat), pb::STATUS_ENOENT);
+            const pb::Coding& coding = reply->query_result().attributes().coding();
+            if (std::pair(coding.data(), coding.parity()) != fixed_server_coding(minio_mode().outgrown_drives)) co_return;
+            Message change;
+            pb::SetAttributes& set = *change->mutable_mutation()->mutable_set_attributes();
+            set.mutable_at()->set_path("/");
+            set.mutable_coding();  // Empty: it inherits.
+            co_await router.ask_root(std::move(change), pb::STATUS_ENOENT);
+            co_return;
+        } catch (const cluster::Error& error) {
+            router.world().dispatcher.logger().write(LogLevel::kWarning, router.wall_us(), "main",
+                                                     "Cannot make the erasure coding automatic yet", {{"error", error.what()}});
+        }
+        co_await router.sleep(kCodingRetryUs);
+    }
 }
 
 Task<> await_founding_drives(cluster::Router& router) {

@@ -32,6 +32,10 @@ Task<> serve_host_greeting(cluster::Router& router, HttpExchange& exchange);
 // and records the address at which other hosts reach this node.
 Task<> follow_growth(cluster::Router& router, pb::NodeStatus self);
 
+// Release 0.6 has set a fixed erasure coding scheme on the root directory. With MinioMode::outgrown_drives this lets it
+// follow the members, unless the operator has chosen another. Call it once the node is ready.
+Task<> drop_outgrown_coding(cluster::Router& router);
+
 // While a cluster is being created (MinioMode::forming), it stores less than it promises. These wait for all its
 // drives to be members, and then for a while for the votes to spread over them.
 Task<> await_founding_drives(cluster::Router& router);

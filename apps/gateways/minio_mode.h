@@ -27,6 +27,7 @@ struct MinioMode {
     std::map<std::string, std::string> bucket_policies = {};  // For those of `buckets` that are created.
     std::map<std::string, std::string> providers = {};        // Records in JSON, by name.
     uint32_t forming = 0;  // While its cluster is being created, the drives of all hosts. Otherwise 0.
+    uint32_t outgrown_drives = 0;  // At the start at which a server of release 0.6 grows, the drives that it had.
     bool is_shared = false;  // The cluster may have other hosts.
     std::set<std::string> siblings = {};  // The IDs of this host's nodes, whose addresses the supervisor decides.
     // Stores the key files on the node's drive, and throws std::runtime_error if it cannot. Null: they are durable.

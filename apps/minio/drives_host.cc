@@ -172,12 +172,14 @@ int DrivesHost::run_drive(const std::string& directory, const Admission& admissi
     const KeyDirectory* const own_keys = has_key_directory() ? &keys : nullptr;
     // A node that has not joined yet must find the cluster after a restart too.
     const std::string hints = sealing != nullptr && label.founders == 0 ? peers_text(admission.news.members) : "";
+    const DriveLabel before = DriveContents::read(directory, sealing).label;
     claim_drive(directory, label, own_keys != nullptr ? keys.read(kNodeKeyLockMs) : HostKeys(), sealing, hints);
     const ServerDirectory drive(directory);
     MinioMode& mode = minio_mode();
     mode.drives = wishes.paths.size();
     mode.tolerate = label.record.host.empty() ? 0 : tolerate;  // An older server keeps its settings.
     mode.forming = admission.news.forming;
+    if (before.record.host.empty() && !label.record.host.empty()) mode.outgrown_drives = before.founders;
     mode.is_shared = label.record.is_shared;
     for (const auto& node : admission.addresses) mode.siblings.insert(label.record.node_id(node.first));
     if (own_keys != nullptr) {
@@ -216,7 +218,8 @@ std::string DrivesHost::problem_of_next_start(std::span<const std::string> runni
     for (uint32_t number = 1; number <= record.highest; ++number)
         admission.addresses[number] = address_of_drive(has_ports ? wishes.first_address : HostPort{"127.0.0.1", kAnyPort}, number);
     Environment node = settings().of_node(admission, history_of_node(variables, drive));
-    if (!has_ports) node["SANDSTORE_LISTEN"] = "127.0.0.1:0";
+    std::vector<FileDescriptor> reservations;
+    if (!has_ports) node["SANDSTORE_LISTEN"] = to_string(reserve_loopback_port(&reservations));
     const std::string key_directory = plain_variable(process_environment(), kKeyDirectoryVariable);
     // A node of release 0.6 runs with the key on its drive.
     const KeyDirectory keys(key_directory.empty() ? drive.own_path : key_directory);

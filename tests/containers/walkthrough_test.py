@@ -116,8 +116,6 @@ class WalkThrough(MachinesTest):
 
     def test_the_page(self):
         self.printed = ""
-        # One host keeps its data where the shipped unit may not write.
-        on("host-3", "echo SANDSTORE_DATA_DIR=/srv/disk/data >> /etc/sandstore/sandstore.env")
         page = (SOURCE_DIR / "docs/operations/production.md").read_text()
         for machines, language, text in re.findall(r"(?:<!-- on: ([^\n]+) -->\n)?```(\w+)\n(.*?)```", page, re.S):
             if language == "text":

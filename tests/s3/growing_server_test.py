@@ -166,6 +166,7 @@ class GrowingServer(S3Test):
         first.start(*first.drives)
         first.await_health("any 1 drive")
         self.assertEqual(set(first.members()), {"node-1", "node-2", "node-3", "node-4"})
+        self.assertIn("Erasure coding: 2+2 (auto)", first.ask("s3", "redundancy", "s3://data"))
         load.await_writes()
 
         urls = [url for host in hosts for url in host.urls()]
@@ -275,11 +276,13 @@ class GrowingServer(S3Test):
             host.start(*host.drives)
             host.await_health("any 1 drive")
             self.assertEqual(len(host.members()), len(host.drives))
+            self.assertIn("(auto)", host.ask("s3", "redundancy", "s3://data"))
             self.check(host, objects)
             host.stop()
         for host in several, second, third:
-            host.start(*several.urls(), *second.urls(), *third.urls())
-        third.await_health("any 2 drives or any 1 host")
+            host.start(*several.urls(), *second.urls(), *third.urls(), SANDSTORE_RECODE_AFTER="0", SANDSTORE_CODE_AFTER="0")
+        third.await_health("any 1 host")
+        self.assertIn("Erasure coding: 4+2 (auto)", third.ask("s3", "redundancy", "s3://data"))
         several.stop()
         self.check(third, objects)
 
