@@ -21,10 +21,22 @@ std::string dialect_among(const google::protobuf::RepeatedPtrField<pb::IdentityR
     return found == records.end() ? "" : std::string(dialect_in_record(found->json()));
 }
 
+bool is_same_scheme(const pb::Coding& one, const pb::Coding& other) {
+    return one.data() == other.data() && one.parity() == other.parity();
+}
+
+// The scheme that a server of release 0.6 has set on its root directory.
+pb::Coding default_coding_of(size_t drives) {
+    pb::Coding coding;
+    coding.set_data(fixed_server_coding(drives).first);
+    coding.set_parity(fixed_server_coding(drives).second);
+    return coding;
+}
+
 // A backup of an earlier release does not say how many drives its server had.
 bool is_default_of_server(const pb::BackupHeader& header, const pb::Coding& coding) {
     constexpr size_t kDrivesOfEachDefault[] = {3, 4, 6};
-    const auto is_default_for = [&coding](size_t drives) { return std::pair(coding.data(), coding.parity()) == fixed_server_coding(drives); };
+    const auto is_default_for = [&coding](size_t drives) { return is_same_scheme(coding, default_coding_of(drives)); };
     if (header.has_server_drives()) return header.server_drives() != 0 && is_default_for(header.server_drives());
     return header.cluster_id().starts_with(kDrivesClusterPrefix) &&
            std::ranges::any_of(kDrivesOfEachDefault, is_default_for);

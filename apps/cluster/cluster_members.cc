@@ -18,12 +18,12 @@
 #include "net/gate.h"
 #include "runtime/flags.h"
 #include "runtime/json/strict_json.h"
+#include "runtime/node_profile.h"
 #include "runtime/replica_condition.h"
 #include "runtime/text.h"
 #include "runtime/tolerance.h"
 #include "services/status/readiness.h"
 #include "services/status/status_json.h"
-#include "runtime/node_profile.h"
 
 DEFINE_bool(learner, false, "keep the node as a learner, which replicates the log but does not vote");
 DEFINE_bool(force_removal, false,
@@ -282,13 +282,14 @@ int cluster_add(int argc, char** argv) {
 }
 
 int cluster_remove(int argc, char** argv) {
-    static const CommandSpec kSpec = spec_of(
-        "cluster remove",
-        "Remove a node, or all nodes with this --host, from the cluster. Its chunks and table replicas are first moved to other nodes, and a leader "
-        "transfers leadership. After a timeout they continue to move; `sandstore cluster add NODE` cancels the "
-        "removal.",
-        "sandstore cluster remove NODE|HOST [flags]", 1, 1, "NODE",
-        {"force=force_removal", "dry_run=check_redundancy", "shrink"});
+    static const CommandSpec kSpec =
+        spec_of("cluster remove",
+                "Remove a node, or all nodes with this --host, from the cluster. Its chunks and table replicas are "
+                "first moved to other nodes, and a leader "
+                "transfers leadership. After a timeout they continue to move; `sandstore cluster add NODE` cancels the "
+                "removal.",
+                "sandstore cluster remove NODE|HOST [flags]", 1, 1, "NODE",
+                {"force=force_removal", "dry_run=check_redundancy", "shrink"});
     return run_change(argc, argv, kSpec, 1, [](ClusterOperator& cluster, const std::vector<std::string>& words) {
         return retire(cluster, words[0], [&] { return cluster.remove_node_or_host(words[0], FLAGS_force_removal); });
     });

@@ -1,9 +1,9 @@
 // The names and settings that `sandstore server` uses when it has several drives.
 #pragma once
 
-#include <string_view>
 #include <cstddef>
 #include <cstdint>
+#include <string_view>
 #include <utility>
 
 namespace sandstore {

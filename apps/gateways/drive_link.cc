@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "apps/common/server_socket.h"
+#include "apps/gateways/drive_membership.h"
 #include "apps/gateways/minio_mode.h"
 #include "runtime/flag_environment.h"
 #include "runtime/json/strict_json.h"
@@ -13,7 +14,6 @@
 #include "services/objects/router.h"
 #include "services/status/http_server.h"
 #include "services/status/readiness.h"
-#include "apps/gateways/drive_membership.h"
 
 namespace sandstore {
 namespace {

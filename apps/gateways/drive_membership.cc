@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "apps/common/drive_defaults.h"
 #include "apps/gateways/minio_mode.h"
 #include "net/http_stream/http_exchange.h"
 #include "runtime/features/membership.h"
@@ -17,7 +18,6 @@
 #include "runtime/tolerance.h"
 #include "services/objects/router.h"
 #include "services/status/readiness.h"
-#include "apps/common/drive_defaults.h"
 
 namespace sandstore {
 namespace {
@@ -58,15 +58,14 @@ Json::Value cluster_news(cluster::Router& router, const pb::NodeStatus& self) {
         raft.commit_index() >= raft.configuration_index() || std::ranges::count(members.hosts(), self.id()) > 0;
     if (!is_committed || members.voters().empty() || !not_ready(self).empty()) return {};
     Json::Value news;
-    news["cluster"] = flag_value("cluster_id");
     news["forming"] = has_founding_ended ? 0 : minio_mode().forming;
     for (const std::string& id : members_of(members)) {
         const auto known = router.world().nodes.find(id);
         Json::Value& member = news["members"].append(Json::objectValue);
         member["id"] = id;
-        member["address"] = id == self.id()                        ? flag_value("advertise")
+        member["address"] = id == self.id()                       ? flag_value("advertise")
                             : known == router.world().nodes.end() ? ""
-                                                                   : known->second;
+                                                                  : known->second;
         member["host"] = profile_of(members, id).host();
     }
     for (const pb::RaftStorage& removed : members.removed()) news["removed"].append(removed.id());
@@ -80,7 +79,8 @@ Task<> serve_host_greeting(cluster::Router& router, HttpExchange& exchange) {
     const int code = answer ? 200 : kGreetingRefused;
     std::string body = std::move(answer).value_or("");
     const size_t length = body.size();
-    co_await exchange.answer(code, "Server: Sandstore\r\nCache-Control: no-store\r\n", length, Payload(std::move(body)));
+    co_await exchange.answer(code, "Server: Sandstore\r\nCache-Control: no-store\r\n", length,
+                             Payload(std::move(body)));
 }
 
 Task<> follow_growth(cluster::Router& router, pb::NodeStatus self) {
@@ -116,7 +116,8 @@ Task<> drop_outgrown_coding(cluster::Router& router) {
             stat->mutable_query()->mutable_stat()->mutable_at()->set_path("/");
             const Message reply = co_await router.ask_root(std::move(stat), pb::STATUS_ENOENT);
             const pb::Coding& coding = reply->query_result().attributes().coding();
-            if (std::pair(coding.data(), coding.parity()) != fixed_server_coding(minio_mode().outgrown_drives)) co_return;
+            if (std::pair(coding.data(), coding.parity()) != fixed_server_coding(minio_mode().outgrown_drives))
+                co_return;
             Message change;
             pb::SetAttributes& set = *change->mutable_mutation()->mutable_set_attributes();
             set.mutable_at()->set_path("/");
@@ -125,7 +126,8 @@ Task<> drop_outgrown_coding(cluster::Router& router) {
             co_return;
         } catch (const cluster::Error& error) {
             router.world().dispatcher.logger().write(LogLevel::kWarning, router.wall_us(), "main",
-                                                     "Cannot make the erasure coding automatic yet", {{"error", error.what()}});
+                                                     "Cannot make the erasure coding automatic yet",
+                                                     {{"error", error.what()}});
         }
         co_await router.sleep(kCodingRetryUs);
     }

@@ -21,7 +21,7 @@ inline constexpr std::string_view kHostGreetingPath = "/minio/sandstore/host";  
 inline constexpr int kGreetingRefused = 403;
 inline constexpr size_t kGreetingBytesMax = 1024;  // Of the request's body.
 
-// Returns {"cluster", "members": [{"id", "address", "host"}], "removed": [ID], "forming"}, or null unless the node is
+// Returns {"members": [{"id", "address", "host"}], "removed": [ID], "forming"}, or null unless the node is
 // ready and its configuration is committed.
 Json::Value cluster_news(cluster::Router& router, const pb::NodeStatus& self);
 

@@ -2,6 +2,7 @@
 
 #include <cstdio>
 #include <cstdlib>
+#include <utility>
 #include "apps/gateways/minio_mode.h"
 #include "runtime/json/strict_json.h"
 #include "services/http/request_access.h"
@@ -94,11 +95,13 @@ Task<> serve_mc_admin(s3::Gateway& gateway, HttpExchange& exchange) {
 }
 
 Task<> store_minio_providers(Gatekeeper& keeper) {
-    for (bool is_known = false; !is_known;) {
+    for (bool is_known = false, has_logged = false; !is_known;) {
         const Awaited<bool> renewed;
         keeper.cache().renew(Gatekeeper::kPatienceUs, renewed.callback());
         is_known = co_await renewed;
-        if (!is_known) log_provider_failure(keeper.dispatcher(), "providers", "the identities cannot be read");
+        // A host may wait long for the others.
+        if (!is_known && !std::exchange(has_logged, true))
+            log_provider_failure(keeper.dispatcher(), "providers", "the identities cannot be read");
     }
     std::map<std::string, std::string> wanted;  // An empty record is removed.
     for (const auto& entry : keeper.cache().directory().records()) {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "apps/gateways/drive_link.h"
+#include "apps/gateways/drive_membership.h"
 #include "apps/gateways/minio_identities.h"
 #include "apps/gateways/minio_mode.h"
 #include "apps/gateways/minio_webhooks.h"
@@ -13,7 +14,6 @@
 #include "services/s3/protocol/xml.h"
 #include "services/status/health.h"
 #include "services/status/restart_check.h"
-#include "apps/gateways/drive_membership.h"
 
 namespace sandstore {
 namespace {

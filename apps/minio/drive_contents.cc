@@ -169,7 +169,8 @@ void mark_drive_new(const std::string& directory) {
     check_drive_write(write_file_durably(new_drive_mark(directory), ""), directory);
 }
 
-void claim_drive(const std::string& directory, const DriveLabel& label, const HostKeys& keys, const RootSeal* seal, const std::string& members) {
+void claim_drive(const std::string& directory, const DriveLabel& label, const HostKeys& keys, const RootSeal* seal,
+                 const std::string& members) {
     const std::lock_guard lock(drive_files_mutex);
     const ServerDirectory drive(directory);
     const DriveContents found = inspect_drive(drive, seal);

@@ -54,7 +54,8 @@ void exit_when_closed(int link, pid_t supervisor, const std::function<void()>& o
 
 void store_labels(int socket, const std::string& directory) {
     for (pollfd readable{socket, POLLIN, 0}; (readable.revents & POLLHUP) == 0; ::poll(&readable, 1, -1)) {
-        const std::optional<DriveLabel> label = DriveLabel::from_json(receive_drive_message(socket).value_or(Json::Value()));
+        const std::optional<DriveLabel> label =
+            DriveLabel::from_json(receive_drive_message(socket).value_or(Json::Value()));
         try {
             if (label) relabel_drive(directory, *label);
         } catch (const std::runtime_error& why) {  // The next start of the node tries again.

@@ -196,10 +196,12 @@ bool DriveSet::begin() {
 
 void DriveSet::adopt_single(size_t drive) {
     const auto is_marked = [](const Drive& other) { return other.contents && other.contents->is_marked_new; };
-    if (wishes_.form == HostForm::kConfigured || (wishes_.form == HostForm::kAlone && std::ranges::none_of(drives_, is_marked))) {
-        throw std::runtime_error(str_cat(wishes_.paths[drive], " holds the data of a single directory, and has no drive ",
-                                         "label. To add drives to it with `sandstore server`, create the file new-disk ",
-                                         "in each; nothing was changed"));
+    if (wishes_.form == HostForm::kConfigured ||
+        (wishes_.form == HostForm::kAlone && std::ranges::none_of(drives_, is_marked))) {
+        throw std::runtime_error(
+            str_cat(wishes_.paths[drive], " holds the data of a single directory, and has no drive ",
+                    "label. To add drives to it with `sandstore server`, create the file new-disk ",
+                    "in each; nothing was changed"));
     }
     const std::string& id = wishes_.single_node;
     record_ = {.server = wishes_.new_server,
@@ -281,9 +283,8 @@ bool DriveSet::join(const ClusterNews& news) {
 
 const HostGreeting* DriveSet::running_greeting() const {
     if (!greetings_) return nullptr;
-    const auto found = std::ranges::find_if(*greetings_, [this](const HostGreeting& other) {
-        return other.state == GreetingState::kRunning && (!record_ || other.news.cluster == record_->cluster_id());
-    });
+    const auto found = std::ranges::find_if(
+        *greetings_, [](const HostGreeting& other) { return other.state == GreetingState::kRunning; });
     return found == greetings_->end() ? nullptr : &*found;
 }
 
@@ -305,19 +306,23 @@ void DriveSet::settle_keys() {
         if (keys_.is_empty() && !must_create_keys_) waits_for_ = "no drive has the file .sandstore/cluster.key";
         return;
     }
-    if (const HostGreeting* running = running_greeting()) {
-        note_keys(running->keys);
-        if (news_.members.empty()) news_ = running->news;
+    for (size_t i = 0; greetings_ && i < greetings_->size(); ++i) {
+        const HostGreeting& other = (*greetings_)[i];
+        if (other.news.cluster != record_->cluster_id()) continue;
+        note_keys(other.keys);
+        if (news_.members.empty() && other.state == GreetingState::kRunning) news_ = other.news;
     }
     if (keys_.has_ca() || must_create_keys_) {
         record_->is_shared = true;
     } else if (keys_.is_empty()) {
         waits_for_ = why_others_are_not(GreetingState::kKeyless);
         must_create_keys_ = waits_for_.empty() && wishes_.is_first;
-        if (!must_create_keys_) waits_for_ = "no drive has the cluster's keys, and " + (waits_for_.empty() ? "the first host has not created new ones yet" : waits_for_);
+        if (!must_create_keys_)
+            waits_for_ = "no drive has the cluster's keys, and " +
+                         (waits_for_.empty() ? "the first host has not created new ones yet" : waits_for_);
     } else if (greetings_ && knows_all()) {  // A server becomes the first of several hosts.
         for (const HostGreeting& other : *greetings_) {
-            if (other.state != GreetingState::kRunning) continue;
+            if (other.news.cluster.empty()) continue;
             throw std::runtime_error(str_cat("these drives hold the cluster ", record_->cluster_id(), ", and another ",
                                              "host has ", other.news.cluster, ". Two cannot be merged; copy the ",
                                              "buckets with `sandstore migrate`. Nothing was changed"));
@@ -344,7 +349,8 @@ HostGreeting DriveSet::own_greeting() const {
         own.state = GreetingState::kEmpty;
         own.problem = "it is empty";
         own.drives = static_cast<uint32_t>(drives_.size());
-    } else if (keys_.is_empty() && std::ranges::all_of(drives_, [this](const Drive& drive) { return is_ours(drive); })) {
+    } else if (keys_.is_empty() &&
+               std::ranges::all_of(drives_, [this](const Drive& drive) { return is_ours(drive); })) {
         own.state = GreetingState::kKeyless;
         own.problem = "it has no keys";
     }
@@ -372,7 +378,8 @@ bool DriveSet::number_new_drive(size_t drive, std::string* reason) {
         if (other && (other->is_marked_new || (is_ours(drives_[i]) && taken.insert(other->label.number).second)))
             continue;
         if (other && other->is_single && lacks_founder_) return false;
-        *reason = str_cat("it is new, and is used once ", wishes_.paths[i], " is back or replaced too, or no longer named");
+        *reason =
+            str_cat("it is new, and is used once ", wishes_.paths[i], " is back or replaced too, or no longer named");
         return false;
     }
     // Otherwise a crash could leave only drives that wait for a cluster to join.
@@ -391,8 +398,8 @@ bool DriveSet::number_new_drive(size_t drive, std::string* reason) {
         if (record.host.empty()) record.host = str_cat("host-", record.server.substr(0, 8));
     }
     // While a server is as it was created, its creation may be unfinished, and need this drive as a founder.
-    const bool is_as_created = founders_ == record.highest && founders_ >= kJointFoundersMin && !record.is_shared &&
-                               record.retired.empty();
+    const bool is_as_created =
+        founders_ == record.highest && founders_ >= kJointFoundersMin && !record.is_shared && record.retired.empty();
     found.label = {record, lost == active.end() ? record.highest : *lost,
                    lacks_founder_ || is_as_created ? founders_ : 0, !found.is_single && is_for_metadata(drive)};
     found.is_marked_new = found.is_single = false;

@@ -32,13 +32,13 @@ struct HostWishes {
     std::set<size_t> metadata_drives = {};  // Indexes into `paths`. Empty: SSDs among more spinning drives are.
     std::string new_server = {};            // A random HostRecord::server, in case the host is new.
     bool has_default_credentials = false;
-    bool mixes_mounts = false;      // A plain directory beside mount points is no sign of a missing mount.
-    std::string single_node = {};   // The node ID with which a single directory was served.
-    std::string name = {};          // Unless kAlone: the host's,
-    HostPort first_address = {};    // and where the others reach its drive number 1.
-    std::string list = {};          // Of kListed: as in HostGreeting.
-    bool is_first = false;          // Unless kAlone: this host creates the cluster if there is none.
-    ClusterNews configured = {};    // Of kConfigured.
+    bool mixes_mounts = false;     // A plain directory beside mount points is no sign of a missing mount.
+    std::string single_node = {};  // The node ID with which a single directory was served.
+    std::string name = {};         // Unless kAlone: the host's,
+    HostPort first_address = {};   // and where the others reach its drive number 1.
+    std::string list = {};         // Of kListed: as in HostGreeting.
+    bool is_first = false;         // Unless kAlone: this host creates the cluster if there is none.
+    ClusterNews configured = {};   // Of kConfigured.
 };
 
 class DriveSet {
@@ -46,8 +46,8 @@ class DriveSet {
     explicit DriveSet(HostWishes wishes);
 
     void note(size_t drive, DriveContents contents);
-    void confirm(size_t drive);                         // Its node runs, so it has stored the label of admit().
-    void forget(size_t drive) { drives_[drive] = {}; }  // Its node has ended, or it does not respond.
+    void confirm(size_t drive);                                // Its node runs, so it has stored the label of admit().
+    void forget(size_t drive) { drives_[drive] = {}; }         // Its node has ended, or it does not respond.
     void note_greetings(std::vector<HostGreeting> greetings);  // One of each other host.
     // The committed members of the cluster, and those that it has removed.
     void note_members(const ClusterNews& news);
@@ -61,7 +61,7 @@ class DriveSet {
     const HostKeys& keys() const { return keys_; }  // The newest that were seen.
     bool must_create_keys() const { return must_create_keys_; }
     void note_keys(const HostKeys& keys);
-    bool needs_greetings() const;      // It cannot go on without the other hosts.
+    bool needs_greetings() const;       // It cannot go on without the other hosts.
     HostGreeting own_greeting() const;  // For as long as no node runs.
 
     // Returns the label with which a node now runs on the drive, or nothing and perhaps a reason.
@@ -103,8 +103,8 @@ class DriveSet {
     HostKeys keys_;
     // New numbers that have not been seen as members. A removal of that ID was of an earlier host with this name.
     std::set<uint32_t> joining_;
-    uint32_t founders_ = 0;        // The highest DriveLabel::founders of this host.
-    bool lacks_founder_ = false;   // The only founder has not stored its label yet. No other drive gets one before it.
+    uint32_t founders_ = 0;       // The highest DriveLabel::founders of this host.
+    bool lacks_founder_ = false;  // The only founder has not stored its label yet. No other drive gets one before it.
     bool must_create_keys_ = false;
     std::string waits_for_;  // Why no node may run. Empty: no reason is known.
 };

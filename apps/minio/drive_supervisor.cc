@@ -15,6 +15,7 @@
 #include <system_error>
 #include <utility>
 
+#include "apps/common/files.h"
 #include "apps/gateways/drive_link.h"
 #include "apps/minio/drive_process.h"
 #include "apps/minio/supervisor_core.h"
@@ -28,7 +29,6 @@
 #include "runtime/json/strict_json.h"
 #include "runtime/text.h"
 #include "runtime/text/escape_utf8.h"
-#include "apps/common/files.h"
 
 namespace sandstore {
 namespace {
@@ -97,7 +97,8 @@ class DriveSupervisor {
         while (stop_signals_ == 0) {
             if (std::exchange(has_news_, false) || now_us_ >= next_decision_us_) decide();
             if (now_us_ >= next_key_look_us_) look_at_keys();
-            if (!has_notified_ && (core_.is_open() || now_us_ > kServiceReadyUs)) has_notified_ = notifier_.send("READY=1");
+            if (!has_notified_ && (core_.is_open() || now_us_ > kServiceReadyUs))
+                has_notified_ = notifier_.send("READY=1");
             for (size_t port = 0; accepts() && port < ports_.size(); ++port) pass_connections(port);
             serve_waiting();
             wait_for_events();
@@ -225,7 +226,8 @@ class DriveSupervisor {
         greeter_ = {};
         std::string ignored;
         const Json::Value answers = parse_json(std::exchange(greeted_, ""), &ignored).value_or(Json::Value());
-        std::vector<HostGreeting> greetings(host_.other_hosts.size(), {.problem = "the other hosts could not be asked"});
+        std::vector<HostGreeting> greetings(host_.other_hosts.size(),
+                                            {.problem = "the other hosts could not be asked"});
         for (Json::ArrayIndex i = 0; i < answers.size(); ++i) greetings.at(i) = HostGreeting::from_json(answers[i]);
         core_.on_greetings(std::move(greetings));
     }
@@ -327,7 +329,8 @@ class DriveSupervisor {
         for (const uint32_t number : record.active()) {
             names.push_back(record.node_id(number));
             if (!addresses_.contains(number))
-                addresses_[number] = first.port == 0 ? reserve_loopback_port(&reservations_) : address_of_drive(first, number);
+                addresses_[number] =
+                    first.port == 0 ? reserve_loopback_port(&reservations_) : address_of_drive(first, number);
         }
         const std::optional<HostCertificate> certificate = host_.certificate(keys_);
         if (!certificate || names.empty()) return;
@@ -381,8 +384,10 @@ class DriveSupervisor {
             };
         }
         // The paths and the other hosts are in the log, and not for clients that have not authenticated.
-        waiting_.serve("This server is waiting for its drives or for its other hosts, or has left its cluster. Its log says which.",
-                       answer, now_us_);
+        waiting_.serve(
+            "This server is waiting for its drives or for its other hosts, or has left its cluster. Its log says "
+            "which.",
+            answer, now_us_);
     }
 
     const DrivesHost& host_;
@@ -396,8 +401,8 @@ class DriveSupervisor {
     std::vector<Child> children_;
     std::vector<Port> ports_;
     WaitingPort waiting_;
-    bool is_unavailable_ = false;                  // As of the last decision.
-    std::map<uint32_t, HostPort> addresses_;   // Of the nodes, by their numbers.
+    bool is_unavailable_ = false;             // As of the last decision.
+    std::map<uint32_t, HostPort> addresses_;  // Of the nodes, by their numbers.
     std::vector<FileDescriptor> reservations_;
     ErrandProcess greeter_;
     std::string greeted_;  // Its output so far.

@@ -61,24 +61,27 @@ Environment with_drive_paths(Environment node, const ServerDirectory& drive, con
 void write_settings_for_commands(const ServerDirectory& drive, Environment node) {
     node["SANDSTORE_MEMBERS_FILE"] = std::filesystem::absolute(node["SANDSTORE_MEMBERS_FILE"]);
     std::string text = "# For commands: sandstore status --settings-file=THIS. The server rewrites it at each start.\n";
-    for (const char* flag : {"node_id", "listen", "http_listen", "peers", "members_file", "cluster_key_file", "tls_ca"}) {
+    for (const char* flag :
+         {"node_id", "listen", "http_listen", "peers", "members_file", "cluster_key_file", "tls_ca"}) {
         if (const auto found = node.find(variable_of_flag(flag)); found != node.end())
             text += settings_line(found->first, found->second);
     }
     write_file_durably(drive.settings_path, text);  // A full drive still serves, and the others have the file too.
 }
 
-std::optional<std::string> answer_as_member(const RootSeal& seal, const KeyDirectory& keys, std::string_view request,
-                                            const Json::Value& news) {
-    HostGreeting own{.problem = "its cluster has no leader yet, or its nodes are catching up"};
+// The keys do not wait for a leader, which the cluster may lack until the caller's nodes have them.
+std::optional<std::string> answer_as_member(const RootSeal& seal, const KeyDirectory& keys, const std::string& cluster,
+                                            std::string_view request, const Json::Value& news) {
+    HostGreeting own{.problem = "its cluster has no leader yet, or its nodes are catching up", .news = {cluster}};
     try {
-        if (!news.isNull()) own.keys = keys.read(0);
-        if (own.keys.has_ca() && !own.keys.is_rotating()) {
+        own.keys = keys.read(0);
+        if (!own.keys.has_ca() || own.keys.is_rotating()) {
+            own = {.problem = "a key rotation is in progress"};
+        } else if (!news.isNull()) {
             own.state = HostGreeting::State::kRunning;
             own.problem = "it is a member";
             own.news = ClusterNews::from_json(news);
-        } else if (!news.isNull()) {
-            own = {.problem = "a key rotation is in progress"};
+            own.news.cluster = cluster;
         }
     } catch (const std::runtime_error& why) {
         own = {.problem = why.what()};
@@ -187,7 +190,8 @@ int DrivesHost::run_drive(const std::string& directory, const Admission& admissi
         mode.store_keys = [&] { store_drive_keys(directory, keys.read(kNodeKeyLockMs), sealing); };
         ::setenv(kKeyDirectoryVariable, keys.path().c_str(), 1);
     }
-    if (sealing != nullptr) mode.answer_greeting = std::bind_front(answer_as_member, *sealing, keys);
+    if (sealing != nullptr)
+        mode.answer_greeting = std::bind_front(answer_as_member, *sealing, keys, label.record.cluster_id());
     const NodeHistory history = history_of_node(variables, drive);
     const DeriveVariables derive = [&](Environment host) {
         if (!has_key_directory()) host.emplace("SANDSTORE_LISTEN", ":8080");
@@ -216,7 +220,8 @@ std::string DrivesHost::problem_of_next_start(std::span<const std::string> runni
     const bool has_ports = wishes.first_address.port != 0;
     Admission admission{found.label};
     for (uint32_t number = 1; number <= record.highest; ++number)
-        admission.addresses[number] = address_of_drive(has_ports ? wishes.first_address : HostPort{"127.0.0.1", kAnyPort}, number);
+        admission.addresses[number] =
+            address_of_drive(has_ports ? wishes.first_address : HostPort{"127.0.0.1", kAnyPort}, number);
     Environment node = settings().of_node(admission, history_of_node(variables, drive));
     std::vector<FileDescriptor> reservations;
     if (!has_ports) node["SANDSTORE_LISTEN"] = to_string(reserve_loopback_port(&reservations));

@@ -52,8 +52,8 @@ struct HostGreeting {
     std::string problem = {};
     std::string list = {};  // Of kEmpty and kKeyless: the hosts on its command line.
     uint32_t drives = 0;    // Of kEmpty.
-    ClusterNews news = {};  // Of kRunning,
-    HostKeys keys = {};     // and likewise.
+    ClusterNews news = {};  // Of kRunning. Any host that runs a node names at least its cluster,
+    HostKeys keys = {};     // and gives its keys, except during a key rotation.
 };
 
 // Returns the body of the response, or nothing if the caller does not have root's credentials.

@@ -13,10 +13,13 @@
 #include "apps/common/modules.h"
 #include "apps/common/server_socket.h"
 #include "apps/gateways/minio_mode.h"
+#include "apps/minio/drive_contents.h"
 #include "apps/minio/drive_supervisor.h"
 #include "apps/minio/minio_commands.h"
 #include "apps/minio/minio_variables.h"
+#include "apps/minio/mounts.h"
 #include "apps/minio/server_directory.h"
+#include "apps/minio/server_hosts.h"
 #include "apps/node/next_start.h"
 #include "apps/node/node_command.h"
 #include "net/address.h"
@@ -25,9 +28,6 @@
 #include "runtime/flag_environment.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
-#include "apps/minio/drive_contents.h"
-#include "apps/minio/mounts.h"
-#include "apps/minio/server_hosts.h"
 
 DEFINE_string(minio_address, "", "listen address for S3; empty: MINIO_ADDRESS, or :9000");
 DEFINE_string(minio_console_address, "",
@@ -56,7 +56,7 @@ const CommandSpec& server_spec() {
                     {"address=minio_address", "console_address=minio_console_address", "certs_dir=minio_certs_dir",
                      "config_dir=minio_config_dir", "quiet=minio_quiet", "json=minio_json", "anonymous=minio_anonymous",
                      "compat=minio_compat"}},
-{"Drives", {"metadata_drives"}}},
+                   {"Drives", {"metadata_drives"}}},
         .positionals_max = SIZE_MAX,
         .positionals_name = "DIRECTORY",
         .letters = {{'S', "certs_dir"}, {'C', "config_dir"}},
@@ -175,8 +175,9 @@ bool await_mount(const std::string& path) {
     };
     const std::string why = why_wait();
     if (why.empty()) return true;
-    print_server_warning(str_cat("waiting for ", path, ": ", why, ". Mount it, or to create a new server there, run `touch ",
-                                 new_drive_mark(path), "`"));
+    print_server_warning(str_cat("waiting for ", path, ": ", why,
+                                 ". Mount it, or to create a new server there, run `touch ", new_drive_mark(path),
+                                 "`"));
     sigset_t stops, before;
     sigemptyset(&stops);
     for (const int number : {SIGTERM, SIGINT}) sigaddset(&stops, number);
@@ -204,7 +205,8 @@ int serve_single_directory(ServerPlan* plan, const StartCommand& command) {
 
 void check_drive_variables(const DrivesHost& host) {
     for (const char* name : {"SANDSTORE_PEERS", "SANDSTORE_ADVERTISE", "SANDSTORE_MEMBERS_FILE"}) {
-        if (host.variables.contains(name)) throw std::invalid_argument(str_cat(name, " cannot be set with several drives"));
+        if (host.variables.contains(name))
+            throw std::invalid_argument(str_cat(name, " cannot be set with several drives"));
     }
 }
 
@@ -234,8 +236,8 @@ ServerPlan plan_server(const std::vector<std::string>& directories, bool may_wai
     if (FLAGS_minio_quiet) node.emplace("SANDSTORE_LOG_LEVEL", "warning");
     if (FLAGS_minio_json) node.emplace("SANDSTORE_LOG_FORMAT", "json");
     if (node.contains("SANDSTORE_DRIVES")) throw std::invalid_argument("SANDSTORE_DRIVES is for `sandstore node`");
-    plan.host = describe_server_host(directories.empty() ? variables.volumes : directories, flag_value("metadata_drives"),
-                                     variables, may_wait);
+    plan.host = describe_server_host(directories.empty() ? variables.volumes : directories,
+                                     flag_value("metadata_drives"), variables, may_wait);
     minio_mode() = {true, !node.contains("SANDSTORE_S3_REGION"), {}, variables.cors_origins};
     if (plan.host.tolerate != 0) std::erase(variables.unused, kMinioParityVariable);
     minio_mode().providers = variables.providers;

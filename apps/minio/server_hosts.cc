@@ -63,7 +63,8 @@ size_t own_listed_host(const std::vector<ListedHost>& hosts, const HostPort& s3,
         }
         if (unresolved.empty() || !may_wait || waited_s == kOwnNameWaitS) {
             throw std::invalid_argument(str_cat("none of the URLs names this machine with the port ", s3.port,
-                                                " of --address", unresolved.empty() ? "" : "; cannot resolve", unresolved));
+                                                " of --address", unresolved.empty() ? "" : "; cannot resolve",
+                                                unresolved));
         }
         ::sleep(1);
     }
@@ -89,7 +90,8 @@ void describe_listed_host(const std::vector<std::string>& urls, const MinioVaria
     wishes.name = hosts[index].name;
     wishes.first_address.host = hosts[index].server.host;
     wishes.is_first = index == 0;
-    for (const ListedHost& each : hosts) str_append(&wishes.list, wishes.list.empty() ? "" : " ", to_string(each.server));
+    for (const ListedHost& each : hosts)
+        str_append(&wishes.list, wishes.list.empty() ? "" : " ", to_string(each.server));
     const auto port = static_cast<uint16_t>(kFirstPeerPort + kPeerPortsOfHost * (s3->port % kPeerPortsOfHost));
     node.emplace("SANDSTORE_LISTEN", to_string(HostPort{s3->host, port}));
     hosts.erase(hosts.begin() + static_cast<std::ptrdiff_t>(index));
@@ -111,7 +113,8 @@ DrivesHost describe_server_host(const std::vector<std::string>& arguments, const
     }
     size_t drives = wishes.paths.size();
     for (const ListedHost& other : host.other_hosts) drives += other.drives.size();
-    if (variables.parity >= kPromisedFailuresMax && drives > 2 * kPromisedFailuresMax) host.tolerate = kPromisedFailuresMax;
+    if (variables.parity >= kPromisedFailuresMax && drives > 2 * kPromisedFailuresMax)
+        host.tolerate = kPromisedFailuresMax;
     host.add_metadata_drives(metadata_drives);
     wishes.new_server = to_hex(random_bytes(8));
     wishes.has_default_credentials = variables.has_default_credentials;

@@ -119,7 +119,8 @@ void SupervisorCore::set_problem(size_t drive, const std::string& problem) {
     if (problem.empty() || set_.is_retired(drive)) {
         actions_.push_back({.drive = drive, .text = problem.empty() ? "The drive is online" : "The drive is retired"});
     } else {
-        actions_.push_back({ActionKind::kLog, drive, {}, LogLevel::kWarning, "The drive is offline", "reason", problem});
+        actions_.push_back(
+            {ActionKind::kLog, drive, {}, LogLevel::kWarning, "The drive is offline", "reason", problem});
     }
 }
 
@@ -182,8 +183,13 @@ void SupervisorCore::admit(size_t i) {
     drive.problem = "its node is starting or catching up";
     if (!first_admission_us_) served_us_ = first_admission_us_.emplace(now_us_);
     if (const std::string other = set_.shared_file_system(i); !other.empty()) {
-        actions_.push_back({ActionKind::kLog, i, {}, LogLevel::kWarning,
-                            "Two drives are on one file system, and would fail together", "other", other});
+        actions_.push_back({ActionKind::kLog,
+                            i,
+                            {},
+                            LogLevel::kWarning,
+                            "Two drives are on one file system, and would fail together",
+                            "other",
+                            other});
     }
 }
 

@@ -21,9 +21,9 @@ struct DriveHeartbeat {
     bool is_ready = false;
     bool has_hung_disk = false;
     bool is_drained = false;
-    bool is_removed = false;                // The node has seen its own removal.
-    std::optional<ClusterNews> news = {};   // The committed members,
-    uint64_t news_index = 0;                // as of this entry of the root log.
+    bool is_removed = false;               // The node has seen its own removal.
+    std::optional<ClusterNews> news = {};  // The committed members,
+    uint64_t news_index = 0;               // as of this entry of the root log.
 };
 
 struct SupervisorAction {

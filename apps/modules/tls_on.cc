@@ -9,10 +9,12 @@
 #include "apps/common/modules.h"
 #include "apps/common/security_flags.h"
 #include "apps/common/volatile_storage.h"
+#include "apps/gateways/minio_mode.h"
 #include "apps/gateways/node_etcd_api.h"
 #include "apps/gateways/node_gates.h"
 #include "apps/gateways/node_https.h"
 #include "apps/gateways/node_s3.h"
+#include "apps/minio/drives_host.h"
 #include "apps/minio/minio_commands.h"
 #include "apps/s3/s3_commands.h"
 #include "apps/setup/join_service.h"
@@ -24,8 +26,6 @@
 #include "runtime/text.h"
 #include "services/crypto/certificate_facts.h"
 #include "services/crypto/cluster_certificates.h"
-#include "apps/minio/drives_host.h"
-#include "apps/gateways/minio_mode.h"
 
 namespace sandstore {
 

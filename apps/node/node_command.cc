@@ -21,6 +21,7 @@
 #include "apps/common/modules.h"
 #include "apps/common/saved_settings.h"
 #include "apps/common/server_socket.h"
+#include "apps/common/settings_file.h"
 #include "apps/common/variable_aliases.h"
 #include "apps/config/config_file.h"
 #include "apps/node/link_speed.h"
@@ -39,13 +40,12 @@
 #include "net/address.h"
 #include "net/channel.h"
 #include "runtime/event_runtime.h"
+#include "runtime/flag_environment.h"
+#include "runtime/flag_preview.h"
 #include "runtime/flags.h"
 #include "runtime/io_pool.h"
 #include "runtime/text.h"
 #include "runtime/version.h"
-#include "apps/common/settings_file.h"
-#include "runtime/flag_environment.h"
-#include "runtime/flag_preview.h"
 
 DEFINE_string(node_id, "", "ID of this node in the member list");
 DEFINE_string(cluster_id, "", "name of the cluster; empty: take it from discovery");
@@ -238,8 +238,8 @@ const CommandSpec& spec() {
         .summary = "Run one node of a cluster.",
         .usage = "sandstore node --node-id=ID [flags]",
         .groups = {{"Node",
-                    {"config", "settings_file", "node_id", "cluster_id", "data_dir", "drives", "metadata_drives", "pool", "listen", "http_listen",
-                     "status_timeout", "shutdown_delay"}},
+                    {"config", "settings_file", "node_id", "cluster_id", "data_dir", "drives", "metadata_drives",
+                     "pool", "listen", "http_listen", "status_timeout", "shutdown_delay"}},
                    {"Roles", {"roles", "storage_tier", "max_shards", "masters"}},
                    group("Security", {&tls_module()}, {"insecure", "http_hosts"}),
                    {"S3", tls_module().s3_flags},
@@ -392,7 +392,8 @@ std::string problem_of_next_start(std::span<const std::string> all_arguments) {
         if (parsed.exit_code) return parsed.error;
         apply_variable_aliases(spec());
         if (std::string problem = problem_with_drives_flags(); !problem.empty()) return problem;
-        if (!FLAGS_drives.empty()) return node_drives_hooks().problem_of_next_start(variables_of_flags(), all_arguments);
+        if (!FLAGS_drives.empty())
+            return node_drives_hooks().problem_of_next_start(variables_of_flags(), all_arguments);
         return problem_of_parsed_flags(all_arguments);
     } catch (const std::runtime_error& problem) {
         return problem.what();

@@ -1,9 +1,9 @@
 // Runs a node for another command.
 #pragma once
 
+#include <functional>
 #include <span>
 #include <string>
-#include <functional>
 
 #include "apps/node/next_start.h"
 #include "runtime/flags.h"

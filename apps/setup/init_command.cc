@@ -152,7 +152,8 @@ void init_cluster(const std::vector<std::string>& drives) {
     NodeInstaller installer;
     const NodeSettings& settings = installer.settings();
     if (!settings.is_complete()) set_up_first_node(drives, &installer);
-    const bool has_changed = settings.is_complete() && (installer.add_drives(drives) || recreate_lost_cluster(&installer));
+    const bool has_changed =
+        settings.is_complete() && (installer.add_drives(drives) || recreate_lost_cluster(&installer));
     // A repeated run, as by a configuration tool, must not leave a further token each time.
     const bool creates_token = installer.start(has_changed) && !settings.is_complete();
     const std::optional<std::string> token = creates_token ? installer.run_on_node({"token", "create"}) : std::nullopt;
@@ -161,8 +162,8 @@ void init_cluster(const std::vector<std::string>& drives) {
         token
             ? "\nTo add nodes within an hour, run this on each other host. The token is secret.\n    sandstore join " +
                   token->substr(0, token->find('\n')) + own_drives + "\n"
-            : str_cat("\nTo add nodes, create a token here, and run `sandstore join TOKEN", own_drives, "` on each other host:\n    ",
-                      installer.command("token create"), "\n");
+            : str_cat("\nTo add nodes, create a token here, and run `sandstore join TOKEN", own_drives,
+                      "` on each other host:\n    ", installer.command("token create"), "\n");
     const std::string advertise = settings.get("advertise"), http = settings.get("http_listen");
     const std::string console =
         advertise.substr(0, advertise.rfind(':') + 1) + (http.empty() ? "9400" : http.substr(http.rfind(':') + 1));
@@ -181,13 +182,14 @@ int init_command(int argc, char** argv) {
         .summary = "Create a cluster with TLS, authentication and all interfaces, with this machine as its first node.",
         .usage = "sandstore init [DRIVE...] [flags]",
         .groups = {{"Node", NodeSettings::flags()},
-{"Drives", {"metadata_drives"}},
+                   {"Drives", {"metadata_drives"}},
                    {"Setup", {"cluster_id=init_cluster_id", "settings_file", "start=start_service", "adopt"}}},
         .positionals_max = SIZE_MAX,
         .positionals_name = "DRIVE",
         .notes =
             "Writes keys and sandstore.env to /etc/sandstore, and keeps your own settings in that file.\n"
-            "With drives, as in /data{1...4}, the machine runs a node for each. On any host that was set up with drives,\n"
+            "With drives, as in /data{1...4}, the machine runs a node for each. On any host that was set up with "
+            "drives,\n"
             "it adds those that are new. Otherwise running it again changes nothing.",
         .command_line_only = {"start", "adopt"},
     };

@@ -209,11 +209,12 @@ int join_command(int argc, char** argv) {
         .usage = "sandstore join [TOKEN] [DRIVE...] [flags]",
         .groups = {{"Setup", {"token_file", "refresh_keys", "settings_file", "start=start_service"}},
                    {"Node", NodeSettings::flags()},
-{"Drives", {"metadata_drives"}}},
+                   {"Drives", {"metadata_drives"}}},
         .positionals_max = SIZE_MAX,
         .positionals_name = "TOKEN",
-        .notes = "`sandstore token create` on a node prints a token. With drives, as in /data{1...4}, the machine runs a\n"
-"node for each. Running this command again changes nothing, except that it adds drives that are new.",
+        .notes =
+            "`sandstore token create` on a node prints a token. With drives, as in /data{1...4}, the machine runs a\n"
+            "node for each. Running this command again changes nothing, except that it adds drives that are new.",
         .command_line_only = {"start", "refresh_keys"},
     };
     return run_setup_command(spec, argc, argv, join_cluster);

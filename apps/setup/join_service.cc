@@ -3,12 +3,16 @@
 #include <algorithm>
 
 #include "actors/cluster/member_record.h"
+#include "apps/gateways/minio_mode.h"
 #include "apps/gateways/node_gates.h"
+#include "apps/minio/drive_list.h"
+#include "apps/operator/cluster_operator.h"
 #include "apps/setup/cluster_calls.h"
 #include "apps/setup/this_machine.h"
 #include "net/http/browsers.h"
 #include "net/transport.h"
 #include "runtime/event_runtime.h"
+#include "runtime/features/membership.h"
 #include "runtime/flag_environment.h"
 #include "runtime/input_text.h"
 #include "runtime/json/strict_json.h"
@@ -22,10 +26,6 @@
 #include "services/http/request_access.h"
 #include "services/http/route_table.h"
 #include "services/status/http_server.h"
-#include "apps/minio/drive_list.h"
-#include "apps/operator/cluster_operator.h"
-#include "runtime/features/membership.h"
-#include "apps/gateways/minio_mode.h"
 
 namespace sandstore {
 namespace {
@@ -137,7 +137,8 @@ class JoinService {
         const std::string node_id = request["node_id"].asString();
         const pb::RaftConfiguration& members = local.nodes(0).raft().configuration();
         if (request["member_of"] == local.cluster_id() &&
-            (members_of(members).contains(node_id) || !nodes_of_host(members, json_string(request, "host").value_or("")).empty()))
+            (members_of(members).contains(node_id) ||
+             !nodes_of_host(members, json_string(request, "host").value_or("")).empty()))
             return "";
         return str_cat("this ", node_id, " is not a member of ", local.cluster_id(), ", so it gets no keys");
     }

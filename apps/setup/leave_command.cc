@@ -55,9 +55,10 @@ bool has_drives_at_own_address(const pb::ClusterStatus& status, const NodeSettin
                line.address().starts_with(advertised.substr(0, advertised.rfind(':') + 1));
     };
     if (std::ranges::any_of(status.nodes(), is_here)) return true;
-    if (nodes.empty() || std::ranges::count(members.removed(), settings.first_node(), &pb::RaftStorage::id) > 0) return false;
-    throw std::runtime_error(str_cat("the host ", host, " is not at ", advertised, ". If it is this machine, first run ",
-                                     "`sandstore cluster remove ", host, "`"));
+    if (nodes.empty() || std::ranges::count(members.removed(), settings.first_node(), &pb::RaftStorage::id) > 0)
+        return false;
+    throw std::runtime_error(str_cat("the host ", host, " is not at ", advertised,
+                                     ". If it is this machine, first run ", "`sandstore cluster remove ", host, "`"));
 }
 
 // False also if a newer host has this one's name. That host must not be removed in its place.
@@ -103,9 +104,11 @@ void refuse_if_serving_with_others(const NodeSettings& settings) {
     const pb::ClusterStatus& status = cluster.status();
     const std::set<std::string> members = members_of(best_informed(status)->raft().configuration());
     const auto line = std::ranges::find(status.nodes(), id, &pb::NodeStatus::id);
-    const size_t own_drives = settings.drives().empty() ? 0 : nodes_of_host(best_informed(status)->raft().configuration(), id).size();
+    const size_t own_drives =
+        settings.drives().empty() ? 0 : nodes_of_host(best_informed(status)->raft().configuration(), id).size();
     const bool is_at_this_address = line != status.nodes().end() && line->address() == settings.get("advertise");
-    if ((members.size() > 1 && members.contains(id) && is_at_this_address) || (own_drives != 0 && own_drives < members.size()))
+    if ((members.size() > 1 && members.contains(id) && is_at_this_address) ||
+        (own_drives != 0 && own_drives < members.size()))
         throw std::runtime_error(str_cat(id, " is still a member, which the others may need. Nothing was changed. ",
                                          "Omit --force, or first run `sandstore cluster remove ", id, " --force`"));
 }

@@ -13,11 +13,15 @@
 #include <filesystem>
 #include <set>
 
+#include "actors/chunk/disk_mark.h"
 #include "actors/cluster/member_record.h"
 #include "apps/common/files.h"
 #include "apps/common/key_flags.h"
 #include "apps/common/settings_file.h"
 #include "apps/common/volatile_storage.h"
+#include "apps/minio/drive_contents.h"
+#include "apps/minio/drives_host.h"
+#include "apps/minio/mounts.h"
 #include "apps/setup/cluster_calls.h"
 #include "apps/setup/node_upkeep.h"
 #include "apps/setup/service_limits.h"
@@ -33,10 +37,6 @@
 #include "services/crypto/certificate_chain.h"
 #include "services/crypto/certificate_facts.h"
 #include "services/crypto/node_certificate.h"
-#include "apps/minio/drive_contents.h"
-#include "apps/minio/drives_host.h"
-#include "apps/minio/mounts.h"
-#include "actors/chunk/disk_mark.h"
 
 DECLARE_string(data_dir);
 DECLARE_string(settings_file);
@@ -192,8 +192,9 @@ void NodeInstaller::refuse_existing_data() const {
 void NodeInstaller::check_new_drive(const std::string& directory) const {
     if (holds_data(directory)) throw std::runtime_error(str_cat(directory, " is not empty, and nothing was changed"));
     if (const std::string why = missing_mount(directory); !why.empty() && !exists(new_drive_mark(directory))) {
-        throw std::runtime_error(str_cat("cannot use ", directory, ": ", why, ". Mount it, or to use it as it is, run `touch ",
-                                         new_drive_mark(directory), "`. Nothing was changed"));
+        throw std::runtime_error(str_cat("cannot use ", directory, ": ", why,
+                                         ". Mount it, or to use it as it is, run `touch ", new_drive_mark(directory),
+                                         "`. Nothing was changed"));
     }
     if (service_) ServiceAccess(*service_, has_systemd_).check_reachable(directory);
 }
@@ -217,12 +218,14 @@ bool NodeInstaller::add_drives(const std::vector<std::string>& arguments) {
     if (added.empty()) return false;
     for (const std::string& directory : added) check_new_drive(directory);
     std::string ignored;
-    const std::vector<KnownMember> members = members_in_text(read_settings_text(settings_.get("members_file"), &ignored).value_or(""));
+    const std::vector<KnownMember> members =
+        members_in_text(read_settings_text(settings_.get("members_file"), &ignored).value_or(""));
     if (members.size() + added.size() > kDrivesMax) throw std::runtime_error(too_many_drives());
     const bool restarts = has_systemd_ && FLAGS_start_service && service_property("ActiveState") == "active";
     std::set<std::string> hosts;
     for (const KnownMember& member : members) hosts.insert(member.id.substr(0, member.id.rfind('-')));
-    if (restarts && hosts.size() >= kHostsThatServeWithoutOne && !run_on_node({"health", "--maintenance", "--whole-host", "--wait=1m"})) {
+    if (restarts && hosts.size() >= kHostsThatServeWithoutOne &&
+        !run_on_node({"health", "--maintenance", "--whole-host", "--wait=1m"})) {
         throw std::runtime_error(
             "this host has to restart for new drives, but may not stop now; `sandstore status` says why. Nothing was "
             "changed. With --no-start, you choose when to restart it");
@@ -241,7 +244,8 @@ void NodeInstaller::check_machine() const {
     const std::vector<std::string> of_nodes = node_addresses("listen");
     for (size_t i = 1; i < of_nodes.size(); ++i) {
         if (std::string error; !sockets.emplace_back(open_listening_socket(of_nodes[i], &error)).open())
-            throw std::runtime_error(str_cat(error, "; each drive needs a port, so choose another first one with --listen"));
+            throw std::runtime_error(
+                str_cat(error, "; each drive needs a port, so choose another first one with --listen"));
     }
     for (std::string flag : kListenFlags) {
         std::string error;

@@ -10,14 +10,15 @@
 #include "apps/common/files.h"
 #include "apps/common/modules.h"
 #include "apps/common/settings_file.h"
+#include "apps/minio/drive_list.h"
 #include "client/client.h"
 #include "runtime/flag_environment.h"
 #include "runtime/input_text.h"
 #include "runtime/text.h"
-#include "apps/minio/drive_list.h"
 
 // These flags of a node have other defaults here.
-DEFINE_string(setup_node_id, "", "ID of this node, or with drives the stem of their nodes' IDs; by default its host name");
+DEFINE_string(setup_node_id, "",
+              "ID of this node, or with drives the stem of their nodes' IDs; by default its host name");
 DEFINE_string(
     setup_advertise, "",
     "address at which other nodes and clients reach this one; by default its IP address and the port of --listen");
@@ -120,14 +121,16 @@ std::vector<std::string> NodeSettings::add_drives(const std::vector<std::string>
     if (arguments.empty() && for_metadata.empty()) return {};
     if (flag_source("data_dir") != "default") throw std::invalid_argument("name either drives or --data-dir");
     if (is_complete_ && get("drives").empty()) {
-        throw std::runtime_error(str_cat("this machine runs one node in ", get("data_dir"), ", and nothing was changed. ",
+        throw std::runtime_error(str_cat("this machine runs one node in ", get("data_dir"),
+                                         ", and nothing was changed. ",
                                          "For a node on each drive, run `sandstore leave` and join again with drives"));
     }
     std::vector<std::string> added;
     for (const auto& [flag, patterns] : {std::pair("drives", &arguments), {"metadata_drives", &for_metadata}}) {
         for (const std::string& given : patterns->empty() ? std::vector<std::string>() : expand_drives(*patterns)) {
             const std::string drive = (std::filesystem::absolute(given) / "").lexically_normal().parent_path();
-            if (drive.find(',') != std::string::npos) throw std::invalid_argument(str_cat(drive, " has a comma in its name"));
+            if (drive.find(',') != std::string::npos)
+                throw std::invalid_argument(str_cat(drive, " has a comma in its name"));
             if (std::ranges::count(drives(), drive) > 0) continue;
             set(flag, str_cat(get(flag), get(flag).empty() ? "" : ",", drive));
             added.push_back(drive);

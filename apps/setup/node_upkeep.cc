@@ -11,6 +11,8 @@
 #include "actors/cluster/peer_hints.h"
 #include "apps/common/files.h"
 #include "apps/common/settings_file.h"
+#include "apps/gateways/minio_mode.h"
+#include "apps/minio/host_keys.h"
 #include "apps/setup/cluster_calls.h"
 #include "apps/setup/rotation_service.h"
 #include "apps/terminal/units.h"
@@ -24,8 +26,6 @@
 #include "runtime/message_of.h"
 #include "runtime/text.h"
 #include "services/crypto/node_certificate.h"
-#include "apps/gateways/minio_mode.h"
-#include "apps/minio/host_keys.h"
 
 DEFINE_string(tls_ca_key_file, "",
               "private key of the CA, with which this node renews its certificate and serves `sandstore join`");
@@ -80,7 +80,8 @@ class NodeUpkeep {
         std::string error;
         try {
             // The nodes of a host share one certificate.
-            const FileDescriptor shared = minio_mode().supervisor < 0 ? FileDescriptor() : lock_host_file(key_path_, kRenewalLockMs);
+            const FileDescriptor shared =
+                minio_mode().supervisor < 0 ? FileDescriptor() : lock_host_file(key_path_, kRenewalLockMs);
             const Certificate current{pem_in(certificate_path_), pem_in(key_path_)};
             const auto now_s = static_cast<int64_t>(SystemClock().wall_us() / 1'000'000);
             const std::optional<Certificate> next = renewed_node_certificate(
@@ -187,7 +188,8 @@ void add_recorded_members(NodeOptions* options) {
     const auto is_self = [options](const pb::Member& member) { return member.id() == options->node_id; };
     if (minio_mode().supervisor >= 0) {  // It has merged the file into --peers.
         for (pb::Member& peer : peers) {
-            if (!is_self(peer)) peer.set_role(std::string(minio_mode().siblings.contains(peer.id()) ? kSiblingRole : kHintRole));
+            if (!is_self(peer))
+                peer.set_role(std::string(minio_mode().siblings.contains(peer.id()) ? kSiblingRole : kHintRole));
         }
         return;
     }

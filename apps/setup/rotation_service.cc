@@ -10,6 +10,7 @@
 
 #include "apps/common/key_flags.h"
 #include "apps/gateways/minio_mode.h"
+#include "apps/minio/host_keys.h"
 #include "apps/setup/cluster_calls.h"
 #include "apps/setup/rotation_follower.h"
 #include "apps/setup/setup_commands.h"
@@ -24,7 +25,6 @@
 #include "services/crypto/certificate_chain.h"
 #include "services/crypto/certificate_facts.h"
 #include "services/crypto/key_rotation.h"
-#include "apps/minio/host_keys.h"
 
 namespace sandstore {
 namespace {
@@ -55,7 +55,10 @@ class KeyFiles {
     // The ring records a new CA before it is trusted, and otherwise a step only when it is complete.
     Outcome change_files(const std::string& step, const Json::Value& request, uint64_t wall_us) const {
         // The nodes of a host share these files. For all but the first, a step is a repetition.
-        const FileDescriptor lock = minio_mode().supervisor < 0 ? FileDescriptor() : lock_host_file(std::filesystem::canonical(ring_path_).parent_path(), kKeyFilesLockMs);
+        const FileDescriptor lock =
+            minio_mode().supervisor < 0
+                ? FileDescriptor()
+                : lock_host_file(std::filesystem::canonical(ring_path_).parent_path(), kKeyFilesLockMs);
         const NodeKeys before{key_ring_at(ring_path_), {read(ca_path_), read(ca_key_path_)}};
         NodeKeys keys = before;
         if (step == "check") {
@@ -265,7 +268,8 @@ class RotationService final : public FollowedKeys {
                                   {{"step", step.name}, {"key_id", outcome.ring.newest_id()}});
         if (!step.done) audit(step.name);
         if (step.name != "retire") return;
-        for (const std::string& ca : outcome.withdrawn_cas.empty() ? known_cas : outcome.withdrawn_cas) keeper_->withdraw_ca(ca);
+        for (const std::string& ca : outcome.withdrawn_cas.empty() ? known_cas : outcome.withdrawn_cas)
+            keeper_->withdraw_ca(ca);
         last_to_close_ = transport_.last_inbound();
         state_.set_closing(true);
         waits_to_close_ = true;

@@ -148,9 +148,10 @@ void allow_service_directories(const std::vector<std::string>& directories, cons
     }
     if (paths.empty()) return;
     // The supervisor of several drives stops its nodes itself, after their requests have ended.
-    const std::string head = data_directory.empty()
-                                 ? "[Service]\nKillMode=mixed\n"
-                                 : str_cat("[Unit]\nRequiresMountsFor=", quoted_for_unit(data_directory), "\n\n[Service]\n");
+    const std::string head =
+        data_directory.empty()
+            ? "[Service]\nKillMode=mixed\n"
+            : str_cat("[Unit]\nRequiresMountsFor=", quoted_for_unit(data_directory), "\n\n[Service]\n");
     write_drop_in(drop_in_path("sandstore-data.conf"), head + paths);
 }
 

@@ -180,6 +180,7 @@ class GrowingServer(S3Test):
 
         others[0].ask("cluster", "remove", str(first.label()["host"]))
         load.await_writes()
+        wait_until("it refuses clients", lambda: b"left its cluster" in S3(first.port).ask("GET", "data/0").body)
         self.assertEqual(first.stop(), 0)
         shutil.rmtree(first.home / "d1")
         others[0].await_health("any 2 drives or any 1 host")
@@ -260,6 +261,15 @@ class GrowingServer(S3Test):
         first.start(*urls, MINIO_ROOT_PASSWORD="another-secret")
         first.await_health("any 1 drive")
         self.check(first, objects, "another-secret")
+
+        # A lost password costs the keys, but not the data.
+        for host in hosts:
+            host.stop()
+            (host.drives[0] / ".sandstore/keys.sealed").unlink()
+        for host in hosts:
+            host.start(*urls)
+        first.await_health("any 1 drive")
+        self.check(first, objects)
 
     @unittest.skipUnless(IS_LONG, "needs the program of release 0.6; see make test-long")
     def test_servers_of_the_last_release_grow(self) -> None:

@@ -15,11 +15,12 @@ namespace {
 
 TEST(DriveList, hosts_get_their_shortest_unique_names) {
     std::vector<std::string> names;
-    for (const ListedHost& host : expand_hosts({"http://m{1...2}.example.com/d{1...2}", "http://a.x:9001/d", "http://a.y/d",
-                                                "http://10.0.0.1:{9001...9002}/d", "https://[::1]/d"}, 9000))
+    for (const ListedHost& host : expand_hosts({"http://m{1...2}.example.com/d{1...2}", "http://a.x:9001/d",
+                                                "http://a.y/d", "http://10.0.0.1:{9001...9002}/d", "https://[::1]/d"},
+                                               9000))
         names.push_back(host.name + " " + std::to_string(host.server.port) + " " + std::to_string(host.drives.size()));
-    EXPECT_EQ(names, (std::vector<std::string>{"m1 9000 2", "m2 9000 2", "a-x 9001 1", "a-y 9000 1", "10-0-0-1-9001 9001 1",
-                                               "10-0-0-1-9002 9002 1", "ip--1 9000 1"}));
+    EXPECT_EQ(names, (std::vector<std::string>{"m1 9000 2", "m2 9000 2", "a-x 9001 1", "a-y 9000 1",
+                                               "10-0-0-1-9001 9001 1", "10-0-0-1-9002 9002 1", "ip--1 9000 1"}));
 }
 
 // Every later release must read these.
@@ -39,8 +40,8 @@ TEST(Mounts, a_missing_mount_is_told_from_a_plain_directory) {
     const std::string root = "1 0 8:1 / / rw - ext4 /dev/sda1 rw\n";
     const std::string mounted = root + "2 1 8:17 / /mnt/my\\040disk rw - xfs /dev/sdb1 rw\n";
     const std::string path = "/mnt/my disk/s3";
-    const std::vector<std::string> fstab =
-        mount_points_in_fstab("# /dev/sdc1 /mnt xfs\nUUID=1 / ext4\nLABEL=d /mnt/my\\040disk/ xfs nofail\nx none swap\n");
+    const std::vector<std::string> fstab = mount_points_in_fstab(
+        "# /dev/sdc1 /mnt xfs\nUUID=1 / ext4\nLABEL=d /mnt/my\\040disk/ xfs nofail\nx none swap\n");
     const std::string noted = place_in_mounts(path, mounted).inner_path;
     EXPECT_EQ(why_mount_is_missing(path, place_in_mounts(path, mounted), fstab, noted), "");
     EXPECT_NE(why_mount_is_missing(path, place_in_mounts(path, root), fstab, ""), "");
@@ -49,7 +50,8 @@ TEST(Mounts, a_missing_mount_is_told_from_a_plain_directory) {
 
     // A container has a mount in both cases: of the drive, or of the directory below it.
     const std::string drive = place_in_mounts("/data", root + "2 1 8:17 / /data rw\n").inner_path;
-    EXPECT_NE(why_mount_is_missing("/data", place_in_mounts("/data", root + "2 1 8:1 /mnt/d /data rw\n"), {}, drive), "");
+    EXPECT_NE(why_mount_is_missing("/data", place_in_mounts("/data", root + "2 1 8:1 /mnt/d /data rw\n"), {}, drive),
+              "");
 }
 
 }  // namespace

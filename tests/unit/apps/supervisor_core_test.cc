@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <cstdlib>
 #include <memory>
 #include <optional>
 #include <random>
@@ -14,7 +15,6 @@
 #include <tuple>
 #include <utility>
 #include <vector>
-#include <cstdlib>
 
 #include "runtime/text.h"
 
@@ -73,7 +73,8 @@ class ModelHost {
             case 8:  // Another server's drive is mounted by mistake, or taken away again.
                 if (slot.disk && slot.disk->is_stranger) {
                     slot.disk = nullptr;
-                } else if (!slot.disk && std::ranges::none_of(slots_, [](const Slot& s) { return s.disk && s.disk->is_stranger; })) {
+                } else if (!slot.disk &&
+                           std::ranges::none_of(slots_, [](const Slot& s) { return s.disk && s.disk->is_stranger; })) {
                     slot.disk = new_disk(false);
                     slot.disk->is_stranger = true;
                     slot.disk->contents.label = {{"stranger", 4}, 1, 4};
@@ -168,7 +169,9 @@ class ModelHost {
             return core_->on_contents(i, slot.disk ? slot.disk->contents : below);
         }
         DriveHeartbeat heartbeat{.is_removed = std::ranges::count(removed_, slot.node) > 0};
-        if (!heartbeat.is_removed && (has_quorum() || members_.contains(slot.node)) && members_.insert(slot.node).second) ++index_;
+        if (!heartbeat.is_removed && (has_quorum() || members_.contains(slot.node)) &&
+            members_.insert(slot.node).second)
+            ++index_;
         heartbeat.is_ready = members_.contains(slot.node) && has_quorum();
         if (heartbeat.is_ready) {
             ClusterNews& news = heartbeat.news.emplace(ClusterNews{.cluster = "c", .removed = removed_});
@@ -198,7 +201,13 @@ class ModelHost {
                     << "a new drive displaces one that may return";
             }
         }
-        contents = {.error = "", .label = label, .keys = kModelKeys, .missing_mount = "", .is_rotational = {}, .device = contents.device, .inode = contents.inode};
+        contents = {.error = "",
+                    .label = label,
+                    .keys = kModelKeys,
+                    .missing_mount = "",
+                    .is_rotational = {},
+                    .device = contents.device,
+                    .inode = contents.inode};
         slot.served = slot.disk;
         slot.node = label.node_id();
     }
@@ -232,7 +241,9 @@ class ModelHost {
         core_->set_time(now_us_ += kModelTickUs);
         for (size_t i = 0; i < slots_.size(); ++i) report(i);
         // With only a stranger's drive in sight, that is the server that the operator has started.
-        const auto is_own = [](const Slot& s) { return s.disk && !s.disk->is_stranger && s.disk->contents.has_label(); };
+        const auto is_own = [](const Slot& s) {
+            return s.disk && !s.disk->is_stranger && s.disk->contents.has_label();
+        };
         if (!server_.empty() && !core_->drives().record() && std::ranges::none_of(slots_, is_own) &&
             std::ranges::any_of(slots_, [](const Slot& s) { return s.disk != nullptr; }))
             return;
@@ -302,8 +313,10 @@ TEST(DriveSet, only_the_first_host_creates_a_cluster_and_only_if_all_are_empty) 
     const HostGreeting empty{.state = HostGreeting::State::kEmpty, .list = "one two", .drives = 3};
     HostGreeting reordered = empty;
     reordered.list = "two one";
-    for (const auto& [is_first, other, creates] : {std::tuple(true, empty, true), {false, empty, false},
-                                                   {true, HostGreeting(), false}, {true, reordered, false}}) {
+    for (const auto& [is_first, other, creates] : {std::tuple(true, empty, true),
+                                                   {false, empty, false},
+                                                   {true, HostGreeting(), false},
+                                                   {true, reordered, false}}) {
         DriveSet set = set_of_empty_drives(listed_wishes(is_first));
         EXPECT_FALSE(set.decide(true));
         set.note_greetings({other});
@@ -332,7 +345,8 @@ TEST(DriveSet, a_joining_host_takes_no_removed_id_and_does_not_exceed_the_limit)
 
 TEST(DriveSet, an_ssd_holds_metadata_only_among_more_spinning_drives) {
     for (const bool second_spins : {true, false}) {
-        DriveSet set = set_of_empty_drives({.paths = {"/a", "/b", "/c"}, .new_server = "0123456789"}, {false, second_spins, true});
+        DriveSet set =
+            set_of_empty_drives({.paths = {"/a", "/b", "/c"}, .new_server = "0123456789"}, {false, second_spins, true});
         ASSERT_TRUE(set.decide(true));
         set.note_keys(kModelKeys);
         std::string reason;
