@@ -29,7 +29,7 @@ uint64_t memory_per_drive(const std::string& limit, size_t drives) {
 }
 
 // A node that finds itself in --peers with an empty directory creates the cluster with the others there, and one that
-// does not joins. A founder must stay listed. Others list themselves once they are members, as their address may change.
+// does not joins. A founder must stay listed. Others list themselves once they are members, as they may move.
 std::vector<KnownMember> peers_of_node(const Admission& admission, const NodeHistory& history) {
     const DriveLabel& label = admission.label;
     const std::vector<KnownMember> recorded = members_in_text(history.members);

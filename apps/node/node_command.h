@@ -20,7 +20,7 @@ std::string problem_of_next_run(const Environment& environment, std::span<const 
 // Makes the variables of one drive's node from those of its host. It may throw std::invalid_argument.
 using DeriveVariables = std::function<Environment(Environment)>;
 
-// What `sandstore node --drives` does. Each function gets the flags that are set, as variables. Null: this build cannot.
+// What `sandstore node --drives` does. Each function gets the flags that are set, as variables. Null without TLS.
 struct NodeDrivesHooks {
     // Returns the exit status. It calls `run` in a child process for each drive.
     int (*supervise)(const Environment&, const std::function<int(const DeriveVariables&)>& run) = nullptr;

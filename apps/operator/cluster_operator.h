@@ -60,7 +60,7 @@ class ClusterOperator {
     // Its chunks, and the replicas of tables, are moved to other nodes first. Where that cannot be, nothing changes,
     // unless `force`: then what is only there is lost, and that is said.
     [[nodiscard]] std::string remove(const std::string& node, bool force);
-    // As remove(), unless no member has that ID and some have it as their --host. Those are drained and removed together.
+    // As remove(), unless no member has that ID and some have it as their --host. Those then leave together.
     [[nodiscard]] std::string remove_node_or_host(const std::string& name, bool force);
     // Its chunks are moved to other nodes, and it gets no new ones: until undrain(), or for good when it is removed
     // then.

@@ -98,6 +98,24 @@ class HostsTest(unittest.TestCase):
         host.run("mkdir /data; systemctl daemon-reload; systemctl start data.mount")
 
 
+class Drives(HostsTest):
+    def test_the_service_runs_adds_and_reloads_a_node_for_each_drive(self) -> None:
+        page = "operations/setup.md"
+        first, second = self.host(1), self.host(2)
+        first.run(documented(page, "sandstore init /data{1...4}", **{"4": "3"}))
+        first.run("echo kept | sandstore fs put - /file")
+        token = first.run("sandstore token create").split()[0]
+        second.run(documented(page, "sandstore join TOKEN /data{1...4}", **{"...4": "...2", "TOKEN": token}))
+        second.run(documented(page, "sandstore init /data5"))
+        first.eventually("sandstore cluster members | grep -q host-2-3")
+        second.run(f"echo SANDSTORE_REPAIR_DELAY=11m >> {SETTINGS}; systemctl reload sandstore")
+        second.eventually("[ $(journalctl -u sandstore | grep -c repair-delay=11m) = 3 ]")
+        first.run("sandstore cluster rotate-keys --overlap=0s")
+        self.assert_serves(second)
+        second.run("sandstore leave --shrink; ! systemctl is-active sandstore")
+        self.assert_serves(first)
+
+
 class Packages(HostsTest):
     def test_an_upgrade_asks_nothing_and_a_purge_of_the_replaced_package_keeps_the_settings(self) -> None:
         for release, successor in ("0.5", "current"), ("0.6", "current"), ("0.6", "static"):

@@ -290,7 +290,8 @@ class GrowingServer(S3Test):
             self.check(host, objects)
             host.stop()
         for host in several, second, third:
-            host.start(*several.urls(), *second.urls(), *third.urls(), SANDSTORE_RECODE_AFTER="0", SANDSTORE_CODE_AFTER="0")
+            host.start(*several.urls(), *second.urls(), *third.urls(), SANDSTORE_RECODE_AFTER="0",
+                       SANDSTORE_CODE_AFTER="0")
         third.await_health("any 1 host")
         self.assertIn("Erasure coding: 4+2 (auto)", third.ask("s3", "redundancy", "s3://data"))
         several.stop()

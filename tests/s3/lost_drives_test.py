@@ -89,7 +89,8 @@ class LostDrives(DrivesTest):
             self.label(drive, number, drives=7)
         self.serve(7, MINIO_STORAGE_CLASS_STANDARD="EC:3")
         self.assertRegex(self.log(), re.escape("run `sandstore cluster tolerate 2`"))
-        self.assertEqual([len(nodes) for nodes in self.replicas().values()][:2], [5, 3])
+        wait_until("five voters, and a range with three replicas",  # It has a fourth while one moves.
+                   lambda: [len(nodes) for nodes in self.replicas().values()][:2] == [5, 3])
         self.assertEqual(self.tolerance("3"), {"tolerate": 3, "chosen": True, "metadata_replicas": 7, "voters": 7})
         self.assertEqual({len(nodes) for nodes in self.replicas().values()}, {7})
         self.check_service()
