@@ -28,8 +28,8 @@ bool is_same_scheme(const pb::Coding& one, const pb::Coding& other) {
 // The scheme that a server of release 0.6 has set on its root directory.
 pb::Coding default_coding_of(size_t drives) {
     pb::Coding coding;
-    coding.set_data(drives < 6 ? 2 : 4);
-    coding.set_parity(drives < 4 ? 1 : 2);
+    coding.set_data(fixed_server_coding(drives).first);
+    coding.set_parity(fixed_server_coding(drives).second);
     return coding;
 }
 

@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "apps/common/drive_defaults.h"
 #include "apps/gateways/minio_mode.h"
 #include "net/http_stream/http_exchange.h"
 #include "runtime/features/membership.h"
@@ -24,6 +25,7 @@ namespace {
 constexpr uint64_t kFoundingPollUs = 50'000;
 // Hosts of very unequal size cannot spread their votes.
 constexpr uint64_t kFoundingVotesUs = 20'000'000;
+constexpr uint64_t kCodingRetryUs = 2'000'000;
 constexpr size_t kHostsForSpreadVotes = 3;
 
 bool has_founding_ended = false;
@@ -56,7 +58,6 @@ Json::Value cluster_news(cluster::Router& router, const pb::NodeStatus& self) {
         raft.commit_index() >= raft.configuration_index() || std::ranges::count(members.hosts(), self.id()) > 0;
     if (!is_committed || members.voters().empty() || !not_ready(self).empty()) return {};
     Json::Value news;
-    news["cluster"] = flag_value("cluster_id");
     news["forming"] = has_founding_ended ? 0 : minio_mode().forming;
     for (const std::string& id : members_of(members)) {
         const auto known = router.world().nodes.find(id);
@@ -106,6 +107,30 @@ Task<> follow_growth(cluster::Router& router, pb::NodeStatus self) {
         co_return;
     }
     co_await router.ask_node("", pb::ACTOR_STATUS, 0, message_of(std::move(request)));
+}
+
+Task<> drop_outgrown_coding(cluster::Router& router) {
+    while (minio_mode().outgrown_drives != 0) {
+        try {
+            Message stat;
+            stat->mutable_query()->mutable_stat()->mutable_at()->set_path("/");
+            const Message reply = co_await router.ask_root(std::move(stat), pb::STATUS_ENOENT);
+            const pb::Coding& coding = reply->query_result().attributes().coding();
+            if (std::pair(coding.data(), coding.parity()) != fixed_server_coding(minio_mode().outgrown_drives))
+                co_return;
+            Message change;
+            pb::SetAttributes& set = *change->mutable_mutation()->mutable_set_attributes();
+            set.mutable_at()->set_path("/");
+            set.mutable_coding();  // Empty: it inherits.
+            co_await router.ask_root(std::move(change), pb::STATUS_ENOENT);
+            co_return;
+        } catch (const cluster::Error& error) {
+            router.world().dispatcher.logger().write(LogLevel::kWarning, router.wall_us(), "main",
+                                                     "Cannot make the erasure coding automatic yet",
+                                                     {{"error", error.what()}});
+        }
+        co_await router.sleep(kCodingRetryUs);
+    }
 }
 
 Task<> await_founding_drives(cluster::Router& router) {

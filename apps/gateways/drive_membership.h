@@ -21,7 +21,7 @@ inline constexpr std::string_view kHostGreetingPath = "/minio/sandstore/host";  
 inline constexpr int kGreetingRefused = 403;
 inline constexpr size_t kGreetingBytesMax = 1024;  // Of the request's body.
 
-// Returns {"cluster", "members": [{"id", "address", "host"}], "removed": [ID], "forming"}, or null unless the node is
+// Returns {"members": [{"id", "address", "host"}], "removed": [ID], "forming"}, or null unless the node is
 // ready and its configuration is committed.
 Json::Value cluster_news(cluster::Router& router, const pb::NodeStatus& self);
 
@@ -31,6 +31,10 @@ Task<> serve_host_greeting(cluster::Router& router, HttpExchange& exchange);
 // Takes the next step, if one is due, that a server needs after it has grown: raises the feature level for its --host,
 // and records the address at which other hosts reach this node.
 Task<> follow_growth(cluster::Router& router, pb::NodeStatus self);
+
+// Release 0.6 has set a fixed erasure coding scheme on the root directory. With MinioMode::outgrown_drives this lets it
+// follow the members, unless the operator has chosen another. Call it once the node is ready.
+Task<> drop_outgrown_coding(cluster::Router& router);
 
 // While a cluster is being created (MinioMode::forming), it stores less than it promises. These wait for all its
 // drives to be members, and then for a while for the votes to spread over them.

@@ -65,7 +65,11 @@ void DriveSet::note_members(const ClusterNews& news) {
         const std::string id = record_->node_id(number);
         // The cluster forgets old removals, and `cluster add` undoes one.
         const bool was_removed = record_->retired.contains(number) || std::ranges::count(news.removed, id) > 0;
-        if (was_removed && std::ranges::count(news.members, id, &KnownMember::id) == 0) retired.insert(number);
+        if (std::ranges::count(news.members, id, &KnownMember::id) > 0) {
+            joining_.erase(number);
+        } else if (was_removed && !joining_.contains(number)) {
+            retired.insert(number);
+        }
     }
     if (std::exchange(record_->retired, retired) != retired) ++record_->revision;
 }
@@ -279,14 +283,13 @@ bool DriveSet::join(const ClusterNews& news) {
 
 const HostGreeting* DriveSet::running_greeting() const {
     if (!greetings_) return nullptr;
-    const auto found = std::ranges::find_if(*greetings_, [this](const HostGreeting& other) {
-        return other.state == GreetingState::kRunning && (!record_ || other.news.cluster == record_->cluster_id());
-    });
+    const auto found = std::ranges::find_if(
+        *greetings_, [](const HostGreeting& other) { return other.state == GreetingState::kRunning; });
     return found == greetings_->end() ? nullptr : &*found;
 }
 
 std::string DriveSet::why_others_are_not(GreetingState state) const {
-    if (!greetings_) return "the other hosts have not been asked yet";
+    if (!greetings_) return "it asks the other hosts";
     std::string why;
     for (const HostGreeting& other : *greetings_) {
         if (other.state == state && other.list == wishes_.list) continue;
@@ -303,9 +306,11 @@ void DriveSet::settle_keys() {
         if (keys_.is_empty() && !must_create_keys_) waits_for_ = "no drive has the file .sandstore/cluster.key";
         return;
     }
-    if (const HostGreeting* running = running_greeting()) {
-        note_keys(running->keys);
-        if (news_.members.empty()) news_ = running->news;
+    for (size_t i = 0; greetings_ && i < greetings_->size(); ++i) {
+        const HostGreeting& other = (*greetings_)[i];
+        if (other.news.cluster != record_->cluster_id()) continue;
+        note_keys(other.keys);
+        if (news_.members.empty() && other.state == GreetingState::kRunning) news_ = other.news;
     }
     if (keys_.has_ca() || must_create_keys_) {
         record_->is_shared = true;
@@ -317,7 +322,7 @@ void DriveSet::settle_keys() {
                          (waits_for_.empty() ? "the first host has not created new ones yet" : waits_for_);
     } else if (greetings_ && knows_all()) {  // A server becomes the first of several hosts.
         for (const HostGreeting& other : *greetings_) {
-            if (other.state != GreetingState::kRunning) continue;
+            if (other.news.cluster.empty()) continue;
             throw std::runtime_error(str_cat("these drives hold the cluster ", record_->cluster_id(), ", and another ",
                                              "host has ", other.news.cluster, ". Two cannot be merged; copy the ",
                                              "buckets with `sandstore migrate`. Nothing was changed"));
@@ -389,7 +394,7 @@ bool DriveSet::number_new_drive(size_t drive, std::string* reason) {
             *reason = too_many_drives();
             return false;
         }
-        ++record.highest;
+        joining_.insert(++record.highest);
         if (record.host.empty()) record.host = str_cat("host-", record.server.substr(0, 8));
     }
     // While a server is as it was created, its creation may be unfinished, and need this drive as a founder.
@@ -405,7 +410,7 @@ std::optional<DriveLabel> DriveSet::admit(size_t drive, std::string* reason) {
     std::optional<DriveContents>& found = drives_[drive].contents;
     if (!found) return std::nullopt;
     if (!record_ || !may_run()) {
-        *reason = waits_for_;
+        if (greetings_ || !needs_greetings()) *reason = waits_for_;
         return std::nullopt;
     }
     if (found->is_marked_new || (found->is_single && lacks_founder_)) {

@@ -29,7 +29,7 @@ uint64_t memory_per_drive(const std::string& limit, size_t drives) {
 }
 
 // A node that finds itself in --peers with an empty directory creates the cluster with the others there, and one that
-// does not joins. A founder must stay listed. Others list themselves once they are members, as their address may change.
+// does not joins. A founder must stay listed. Others list themselves once they are members, as they may move.
 std::vector<KnownMember> peers_of_node(const Admission& admission, const NodeHistory& history) {
     const DriveLabel& label = admission.label;
     const std::vector<KnownMember> recorded = members_in_text(history.members);
@@ -133,6 +133,9 @@ Environment DriveSettings::of_node(const Admission& admission, const NodeHistory
     if (label.is_metadata) node["SANDSTORE_METADATA_DRIVE"] = "true";
     if (!label.record.host.empty()) {
         node.emplace("SANDSTORE_HOST", label.record.host);
+        // A node that joins for a further vote would stay a learner with all metadata if another gets that vote. So it
+        // asks for one of the first three only, and the leader chooses the others (actors/placement/vote_plan.h).
+        if (label.founders == 0) node.emplace("SANDSTORE_VOTERS", "3");
         if (tolerate_ != 0) node.emplace("SANDSTORE_VOTERS", str_cat(2 * tolerate_ + 1));
     }
     for (const char* file : {"SANDSTORE_ACCESS_LOG", "SANDSTORE_AUDIT_FILE", "SANDSTORE_TRACE_FILE"}) {

@@ -69,17 +69,19 @@ void write_settings_for_commands(const ServerDirectory& drive, Environment node)
     write_file_durably(drive.settings_path, text);  // A full drive still serves, and the others have the file too.
 }
 
-std::optional<std::string> answer_as_member(const RootSeal& seal, const KeyDirectory& keys, std::string_view request,
-                                            const Json::Value& news) {
-    HostGreeting own{.problem = "its cluster has no leader yet, or its nodes are catching up"};
+// The keys do not wait for a leader, which the cluster may lack until the caller's nodes have them.
+std::optional<std::string> answer_as_member(const RootSeal& seal, const KeyDirectory& keys, const std::string& cluster,
+                                            std::string_view request, const Json::Value& news) {
+    HostGreeting own{.problem = "its cluster has no leader yet, or its nodes are catching up", .news = {cluster}};
     try {
-        if (!news.isNull()) own.keys = keys.read(0);
-        if (own.keys.has_ca() && !own.keys.is_rotating()) {
+        own.keys = keys.read(0);
+        if (!own.keys.has_ca() || own.keys.is_rotating()) {
+            own = {.problem = "a key rotation is in progress"};
+        } else if (!news.isNull()) {
             own.state = HostGreeting::State::kRunning;
             own.problem = "it is a member";
             own.news = ClusterNews::from_json(news);
-        } else if (!news.isNull()) {
-            own = {.problem = "a key rotation is in progress"};
+            own.news.cluster = cluster;
         }
     } catch (const std::runtime_error& why) {
         own = {.problem = why.what()};
@@ -173,12 +175,14 @@ int DrivesHost::run_drive(const std::string& directory, const Admission& admissi
     const KeyDirectory* const own_keys = has_key_directory() ? &keys : nullptr;
     // A node that has not joined yet must find the cluster after a restart too.
     const std::string hints = sealing != nullptr && label.founders == 0 ? peers_text(admission.news.members) : "";
+    const DriveLabel before = DriveContents::read(directory, sealing).label;
     claim_drive(directory, label, own_keys != nullptr ? keys.read(kNodeKeyLockMs) : HostKeys(), sealing, hints);
     const ServerDirectory drive(directory);
     MinioMode& mode = minio_mode();
     mode.drives = wishes.paths.size();
     mode.tolerate = label.record.host.empty() ? 0 : tolerate;  // An older server keeps its settings.
     mode.forming = admission.news.forming;
+    if (before.record.host.empty() && !label.record.host.empty()) mode.outgrown_drives = before.founders;
     mode.is_shared = label.record.is_shared;
     for (const auto& node : admission.addresses) mode.siblings.insert(label.record.node_id(node.first));
     if (own_keys != nullptr) {
@@ -186,7 +190,8 @@ int DrivesHost::run_drive(const std::string& directory, const Admission& admissi
         mode.store_keys = [&] { store_drive_keys(directory, keys.read(kNodeKeyLockMs), sealing); };
         ::setenv(kKeyDirectoryVariable, keys.path().c_str(), 1);
     }
-    if (sealing != nullptr) mode.answer_greeting = std::bind_front(answer_as_member, *sealing, keys);
+    if (sealing != nullptr)
+        mode.answer_greeting = std::bind_front(answer_as_member, *sealing, keys, label.record.cluster_id());
     const NodeHistory history = history_of_node(variables, drive);
     const DeriveVariables derive = [&](Environment host) {
         if (!has_key_directory()) host.emplace("SANDSTORE_LISTEN", ":8080");
@@ -218,7 +223,8 @@ std::string DrivesHost::problem_of_next_start(std::span<const std::string> runni
         admission.addresses[number] =
             address_of_drive(has_ports ? wishes.first_address : HostPort{"127.0.0.1", kAnyPort}, number);
     Environment node = settings().of_node(admission, history_of_node(variables, drive));
-    if (!has_ports) node["SANDSTORE_LISTEN"] = "127.0.0.1:0";
+    std::vector<FileDescriptor> reservations;
+    if (!has_ports) node["SANDSTORE_LISTEN"] = to_string(reserve_loopback_port(&reservations));
     const std::string key_directory = plain_variable(process_environment(), kKeyDirectoryVariable);
     // A node of release 0.6 runs with the key on its drive.
     const KeyDirectory keys(key_directory.empty() ? drive.own_path : key_directory);
