@@ -83,6 +83,15 @@ std::map<std::string, std::string> attributes_for_object(const pb::ObjectVersion
     return attributes;
 }
 
+void store_lineage(const pb::Lineage& lineage, std::map<std::string, std::string>* attributes) {
+    const auto stored = attributes->find(std::string(AttributeTable::kObjectDigests));
+    pb::ObjectVersion digests;
+    if (stored == attributes->end() || !digests.ParseFromString(stored->second)) return;
+    *digests.mutable_lineage() = lineage;
+    if (digests.ByteSizeLong() > kAttributeValueBytesMax) digests.clear_parts();
+    stored->second = digests.SerializeAsString();
+}
+
 size_t describe_file(const Namespace& files, uint64_t id, ObjectDetail detail, pb::ObjectVersion* object) {
     const Inode inode = files.inodes().at(id);
     pb::ObjectVersion stored;
@@ -101,6 +110,7 @@ size_t describe_file(const Namespace& files, uint64_t id, ObjectDetail detail, p
         object->set_etag(stored.etag());
         object->set_parts_count(stored.parts_count());
         if (detail == ObjectDetail::kFull) copy_digests(stored, object);
+        if (detail == ObjectDetail::kFull && stored.has_lineage()) *object->mutable_lineage() = stored.lineage();
     } else if (object->size() == 0) {
         object->set_etag(std::string(kEmptyMd5));
     } else {

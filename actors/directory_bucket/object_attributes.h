@@ -14,6 +14,8 @@ inline constexpr std::string_view kHeaderAttributes = "user.s3.";
 
 // Returns the attributes for a new object, by name. The parts are left out if they do not fit into one attribute.
 std::map<std::string, std::string> attributes_for_object(const pb::ObjectVersion& object);
+// Stores a lineage with the digests in `attributes`, if they have any, so that every write to the file removes it.
+void store_lineage(const pb::Lineage& lineage, std::map<std::string, std::string>* attributes);
 // Returns the value of AttributeTable::kObjectSettings; empty if all settings have their defaults.
 std::string settings_attribute(const pb::ObjectVersion& object);
 

@@ -6,7 +6,9 @@
 #include "actors/directory_bucket/served_tree.h"
 #include "actors/directory_bucket/source_guard.h"
 #include "actors/fs/moved_files.h"
+#include "actors/objects/lineage.h"
 #include "actors/objects/object_keys.h"
+#include "runtime/features/replication.h"
 
 namespace sandstore {
 
@@ -93,6 +95,12 @@ class FileObjectChange {
         return {};
     }
 
+    void add_lineage(Attributes* attributes) const {
+        pb::ObjectVersion next;
+        if (when_.level >= feature::kLineage) set_lineage(step_.origin(), &current_, &next);
+        if (next.has_lineage()) store_lineage(next.lineage(), attributes);
+    }
+
     void replace_attributes(uint64_t id, const Attributes& attributes) {
         std::vector<std::string> old;
         files_.attributes_.for_each(id, [&old](const std::string& name, const std::string&) {
@@ -176,6 +184,7 @@ class FileObjectChange {
             attributes.erase(name);
             if (const std::string* digests = files_.attributes_.find(place_.inode, name)) attributes[name] = *digests;
         }
+        add_lineage(&attributes);
         if (Outcome outcome = check_fits(attributes); !outcome.ok()) return outcome;
         choose_ownership(attributes, place_.inode);
         follow_directory_changes(true);
@@ -198,7 +207,8 @@ class FileObjectChange {
             files_.fill_attributes(place_.inode, result_->mutable_attributes());
             return {};
         }
-        const Attributes attributes = attributes_for_object(object);
+        Attributes attributes = attributes_for_object(object);
+        add_lineage(&attributes);
         if (Outcome outcome = check_conditions(); !outcome.ok()) return outcome;
         if (Outcome outcome = check_fits(attributes); !outcome.ok()) return outcome;
         if (Outcome outcome = check_content(object.size()); !outcome.ok()) return outcome;

@@ -1,6 +1,7 @@
 // One step of one key. Each looks at all that could refuse it first, and then changes rows.
 #include <algorithm>
 
+#include "actors/objects/lineage.h"
 #include "actors/objects/object_quota.h"
 #include "actors/objects/object_rows.h"
 #include "actors/objects/part_index.h"
@@ -8,6 +9,7 @@
 #include "actors/table/row_tag.h"
 #include "runtime/check.h"
 #include "runtime/features/objects.h"
+#include "runtime/features/replication.h"
 #include "runtime/planted.h"
 
 namespace sandstore {
@@ -197,6 +199,8 @@ class Step {
         object.set_sequence(named != 0 ? named : sequence_after(current));
         object.set_named(request_.versioning() == pb::VERSIONING_ENABLED);
         object.set_modified_us(when_.time_us);
+        if (when_.level >= feature::kLineage)
+            set_lineage(request_.origin(), current ? &current->object : nullptr, &object);
         const std::optional<Found> null = replaced();
         if (null) destroy(*null);
         if (current && !(null && null->row == home_)) demote(std::move(*current));

@@ -24,7 +24,10 @@ DEFINE_string(bandwidth, "", "bytes per second to send at most, such as 10MiB; 0
 DEFINE_bool(feed_delete, false, "also delete the replicas of objects that are deleted from now on");
 DEFINE_string(delete_delay, "", "how long a delete waits after all earlier changes have arrived; a new rule has 10s");
 DEFINE_string(delete_limit, "", "deletes per hour that need no confirmation; 0: derived from the size of the source");
-DEFINE_bool(overwrite_newer, false, "with add or resync: also replace the objects that are newer at the target now");
+DEFINE_bool(overwrite_newer, false, "with add or resync: also replace what clients have written at the target, and what is newer there");
+DEFINE_string(keep_versions, "",
+              "enable versioning on the target, and expire old versions after so many days; a new rule has 30d; 0: "
+              "leave the target's settings alone");
 DEFINE_string(feed_wait, "",
               "with status: compare the sites, and wait up to this long, such as 10m, until all has arrived");
 DEFINE_bool(feed_json, false, "print the list as JSON");
@@ -84,6 +87,7 @@ void print_feeds(const Json::Value& feeds, bool are_rules) {
             rows.back().insert(rows.back().end(), {feed["delete"].asBool() ? "yes" : "no",
                                                    rate == 0 ? "none" : format_bytes(rate) + "/s"});
         if (!text("error").empty()) str_append(&notes, text("name"), ": ", text("error"), "\n");
+        if (!text("notice").empty()) str_append(&notes, text("name"), ": warning: ", text("notice"), "\n");
         if (feed["gaps"].asUInt64() != 0)
             str_append(&notes, text("name"), are_rules ? ": scanning for missed changes\n" : ": events were lost\n");
         for (const auto& [count, meaning] : kRuleCounts) {
@@ -180,6 +184,14 @@ void show_replication(Endpoint& endpoint, const Json::Value& request) {
     }
 }
 
+uint64_t kept_days() {
+    constexpr uint64_t kLifecycleDayUs = 86'400 * kSecondUs;
+    const std::optional<uint64_t> kept_us = FLAGS_keep_versions == "0" ? 0 : parse_duration_us(FLAGS_keep_versions);
+    if (!kept_us || *kept_us % kLifecycleDayUs != 0)
+        throw std::invalid_argument("--keep-versions needs whole days such as 90d, or 0");
+    return *kept_us / kLifecycleDayUs;
+}
+
 void manage_replication(Endpoint& endpoint, const Arguments& given) {
     const std::string& action = given[0];
     const bool lists = is_among("status ls", action), takes_settings = is_among("add set", action);
@@ -192,10 +204,10 @@ void manage_replication(Endpoint& endpoint, const Arguments& given) {
             "rm with a NAME");
     const bool sets_delete = flag_source("delete") != "default";
     const bool has_settings = sets_delete || flag_source("bandwidth") == "command line" ||
-                              !FLAGS_delete_delay.empty() || !FLAGS_delete_limit.empty();
+                              !FLAGS_delete_delay.empty() || !FLAGS_delete_limit.empty() || !FLAGS_keep_versions.empty();
     if ((!takes_settings && has_settings) || (!lists && !FLAGS_feed_wait.empty()))
         throw std::invalid_argument(
-            "--delete, its options and --bandwidth are for add and set, and --wait is for status");
+            "--delete, its options, --keep-versions and --bandwidth are for add and set, and --wait is for status");
     if (FLAGS_overwrite_newer && !is_among("add resync", action))
         throw std::invalid_argument("--overwrite-newer is for add and resync");
     Json::Value request = feed_request("replication", action, given);
@@ -227,7 +239,11 @@ void manage_replication(Endpoint& endpoint, const Arguments& given) {
         if (!limit) throw std::invalid_argument("--delete-limit needs a number of objects, or 0");
         request["delete_limit"] = *limit;
     }
+    if (!FLAGS_keep_versions.empty()) request["keep_versions_days"] = kept_days();
     const Json::Value response = call_feeds(endpoint, request);
+    for (const Json::Value& note : response["notes"]) std::puts(one_line(note.asString()).c_str());
+    if (response.isMember("notice"))
+        std::fprintf(stderr, "sandstore: warning: %s\n", one_line(response["notice"].asString()).c_str());
     if (action == "prune") std::puts("extra objects will become pending deletes; `replicate keep` cancels these");
     if (action == "confirm") std::printf("confirmed %s deletes\n", response["confirmed"].asString().c_str());
 }
@@ -270,13 +286,13 @@ int replicate_command(int argc, char** argv) {
                          "sandstore s3 replicate add NAME SOURCE URL | status [NAME] | "
                          "diff|set|pause|resume|resync|confirm|keep|prune|rm NAME [flags]",
                      .groups = {{"Options",
-                                 {"delete=feed_delete", "delete_delay", "delete_limit", "overwrite_newer", "bandwidth",
+                                 {"delete=feed_delete", "delete_delay", "delete_limit", "keep_versions", "overwrite_newer", "bandwidth",
                                   "wait=feed_wait", "json=feed_json"}},
                                 {"Target", {"target_access_key", "target_secret_key", "target_region", "target_ca"}}},
                      .positionals_min = 1,
                      .positionals_max = 4,
                      .positionals_name = "add, status, diff, set, pause, resume, resync, confirm, keep, prune or rm"};
-    spec.command_line_only = {"delete_delay", "delete_limit", "overwrite_newer"};
+    spec.command_line_only = {"delete_delay", "delete_limit", "keep_versions", "overwrite_newer"};
     return run_command(spec, argc, argv, manage_replication);
 }
 

@@ -152,6 +152,7 @@ pb::ChangeOrigin Authorization::origin() const {
     pb::ChangeOrigin origin;
     origin.set_principal(user_);
     origin.set_address(guest_.source);
+    if (lineage.has_origin()) *origin.mutable_lineage() = lineage;
     if (operation == "PostObject") origin.set_cause(pb::ChangeOrigin::FORM);
     if (operation == "CopyObject") origin.set_cause(pb::ChangeOrigin::COPY);
     if (operation == "CompleteMultipartUpload") origin.set_cause(pb::ChangeOrigin::MULTIPART);

@@ -49,6 +49,7 @@ class Authorization final : public RequestGuard {
     pb::ChangeOrigin origin() const override;
 
     std::string_view operation;  // The name of the request's.
+    pb::Lineage lineage;         // Has an origin if a replication rule has sent the request.
 
  private:
     // Whatever a decision depends on besides its Permission. It is evaluated again when this changes.

@@ -2,12 +2,14 @@
 #include "services/access/records.h"
 #include "services/s3/call.h"
 #include "services/s3/forced_delete.h"
+#include "services/s3/protocol/lineage_header.h"
 #include "services/s3/protocol/settings.h"
 
 namespace sandstore::s3 {
 
 Task<> Call::find_bucket(bool is_needed, bool only_reads) {
     authorization_->operation = operation;
+    authorization_->lineage = requested_lineage(operation, request.header(kLineageHeader));
     asked_ = consistency_called(request.header("x-sandstore-consistency"));
     // Who has only a URL must not choose to be judged by an old ACL, or to have every copy read.
     if (only_reads && !is_signed_in_header() && asked_ != pb::CONSISTENCY_QUORUM) asked_ = {};

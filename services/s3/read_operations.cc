@@ -1,4 +1,5 @@
 // GetObject, HeadObject, GetObjectAttributes. The gateway has read the version; all that is sent is of that one.
+#include "actors/objects/lineage.h"
 #include "net/http/http_words.h"
 #include "runtime/io_pool.h"
 #include "runtime/text/base64.h"
@@ -8,6 +9,7 @@
 #include "services/s3/protocol/byte_range.h"
 #include "services/s3/protocol/change_time_header.h"
 #include "services/s3/protocol/directory_headers.h"
+#include "services/s3/protocol/lineage_header.h"
 
 namespace sandstore::s3 {
 namespace {
@@ -75,6 +77,8 @@ void add_attributes(Call& call) {
         call.add_header(kInodeHeader, object.file().inode());
     if (call.request.headers.contains(kChangeTimeHeader))
         call.add_header(kChangeTimeHeader, object.has_file() ? object.file().change_time_us() : object.modified_us());
+    if (call.request.headers.contains(kLineageHeader))
+        call.add_header(kLineageHeader, LineageHeader{write_sequence_of(object), object.lineage()}.text());
     identify_directory(call);
     add_encryption_headers(call);
     add_expiry_header(call, object);

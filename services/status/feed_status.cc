@@ -56,6 +56,7 @@ Json::Value feed_json(const pb::FeedStatus& feed) {
     json["gaps"] = feed.gaps();
     json["pending_deletes"] = feed.pending_deletes();
     json["held_deletes"] = feed.held_deletes();
+    json["notice"] = feed.notice();
     return json;
 }
 

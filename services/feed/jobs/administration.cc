@@ -4,6 +4,7 @@
 #include "runtime/text.h"
 #include "services/feed/jobs/rule_commands.h"
 #include "services/feed/jobs/rule_report.h"
+#include "services/feed/jobs/target_versioning.h"
 #include "services/feed/jobs/webhook_target.h"
 #include "services/s3/protocol/words.h"
 #include "services/status/feed_status.h"
@@ -25,7 +26,7 @@ void check_fields(const Json::Value& request) {
         const Json::Value& value = request[name];
         const bool is_valid =
             s3::is_among("delete from_environment overwrite_newer", name) ? value.isBool()
-            : s3::is_among("bandwidth delete_delay_ms delete_limit", name)
+            : s3::is_among("bandwidth delete_delay_ms delete_limit keep_versions_days", name)
                 ? value.isUInt64()
                 : s3::is_among("kind action name source url access_key secret region ca after expected_version",
                                name) &&
@@ -41,6 +42,9 @@ void check_fields(const Json::Value& request) {
     const uint64_t delay_ms = request.get("delete_delay_ms", kDeleteDelayMinMs).asUInt64();
     require(delay_ms >= kDeleteDelayMinMs && delay_ms <= kDeleteDelayMaxMs,
             "the delay of deletes must be between a second and a year");
+    require(request["keep_versions_days"].asUInt64() <= kKeptDaysMax, "versions can be kept for at most 100 years");
+    require(!request.isMember("keep_versions_days") || s3::is_among("add set", request["action"].asString()),
+            "keep_versions_days is for add and set");
 }
 
 class Administration {

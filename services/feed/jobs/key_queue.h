@@ -1,10 +1,10 @@
 // The keys of a replication rule that are to be compared. Large objects have their own queue, so that they delay no
-// small ones. A replica is neither replaced nor deleted while a key that was queued earlier may still need its data,
-// as after a rename. That order saves most spares (spare_keys.h), which cover all other cases.
+// small ones. If the target keeps versions, the keys are independent. Otherwise a ReplicaOrder makes some wait.
 #pragma once
 
 #include "runtime/async/job_runner.h"
 #include "services/feed/jobs/object_copier.h"
+#include "services/feed/jobs/replica_order.h"
 
 namespace sandstore::feed {
 
@@ -12,11 +12,11 @@ class KeyQueue {
  public:
     static constexpr size_t kKeysMax = 8192;
 
-    // All must outlive it.
-    KeyQueue(const RunningRule& running, SiteComparer& comparer, ObjectCopier& copier, UnsentData& unsent);
+    // All must outlive it. `spares` is null if the target keeps versions.
+    KeyQueue(const RunningRule& running, SiteComparer& comparer, ObjectCopier& copier, SpareKeeper* spares);
 
-    // Takes a place in the order for keys that are not known yet. Destroy it once they are added, and before this.
-    std::shared_ptr<uint64_t> reserve();
+    // As ReplicaOrder::reserve(). Without an order, the place is 0.
+    std::shared_ptr<uint64_t> reserve() { return order_ ? order_->reserve() : std::make_shared<uint64_t>(0); }
     // Holds the receipt until the key is done or set aside. `reserved`: a place from reserve(), or 0 for the last.
     void add(const std::string& key, const Evidence& evidence, const Receipt& receipt, uint64_t reserved = 0);
     void add_again(const std::string& below, const Evidence& evidence, const Receipt& receipt);  // The queued keys.
@@ -37,45 +37,30 @@ class KeyQueue {
 
  private:
     enum class Step : uint8_t { kDone, kLarge, kWaits };
-    enum class Need : uint8_t { kNo, kSoonOver, kLasting };
-    static constexpr uint64_t kUnread = UINT64_MAX;  // As a size.
 
     struct Wanted {
         Evidence evidence;
         std::vector<Receipt> receipts;  // One for each request to compare the key.
-        uint64_t place = 0;
-        std::optional<DataTraits> data;  // That the source has for the key.
-        std::string attempt_id;
-        bool has_waited = false;
-        bool is_refused = false;  // By the target.
-    };
-    struct Waiting {
-        DataTraits data;
-        uint64_t place = 0;
+        std::string attempt_id;         // See ObjectCopier::Attempt.
+        bool is_refused = false;        // The target refuses the data that the source has for the key.
     };
 
     size_t failing() const { return small_.set_aside().size() + large_.set_aside().size(); }
-    void place(const std::string& key, uint64_t place, std::optional<DataTraits> data);
-    Need need_for(const DataTraits& data, uint64_t before, bool counts_failing) const;
-    Task<bool> stays_needed(DataTraits data, uint64_t before, bool counts_failing);
-    Task<bool> must_stay(const Replica& replica, uint64_t before, bool is_confirmed);
+    ReplicaOrder::Pace pace_of(const std::string& key) const;
+    Task<bool> must_stay(const Replica& replica, uint64_t place, bool is_confirmed);
     Task<> sync(bool is_large, std::string key);
     Task<Step> try_step(std::string key, bool is_large);
     Task<Step> step(std::string key, bool is_large);
 
-    const RunningRule running_;
+    const RunningRule& running_;
     SiteComparer& comparer_;
     ObjectCopier& copier_;
-    UnsentData& unsent_;
     std::map<std::string, Wanted> wanted_;
-    size_t receipts_ = 0;                                            // Of all these.
-    std::set<std::tuple<uint64_t, uint64_t, std::string>> by_size_;  // Size, place and key of those that have data.
-    std::set<uint64_t> reserved_;
-    std::map<std::string, Waiting> waiting_;  // Replicas that are to be replaced once no earlier key needs them.
-    uint64_t places_ = 0;
-    uint64_t dropped_ = 0;
+    size_t receipts_ = 0;   // The sum over `wanted_`.
+    uint64_t dropped_ = 0;  // Failing keys for which there was no room.
     bool is_stopped_ = false;
     ConditionVariable advanced_;
+    std::optional<ReplicaOrder> order_;  // Only for a target without versions.
     ItemQueue small_;
     ItemQueue large_;
 };

@@ -29,8 +29,8 @@ class MoveChains {
 
         const MoveChains& chains_;
         uint64_t count_ = 0;
-        uint64_t at_last_ = 0;      // MoveChains::restless_ at the start of the last round,
-        uint64_t at_previous_ = 0;  // and of the one before it.
+        uint64_t at_last_ = 0;      // MoveChains::restless_ at the start of the last round.
+        uint64_t at_previous_ = 0;  // The same for the round before the last.
     };
 
     void note(std::span<const pb::JournalRecord> records);

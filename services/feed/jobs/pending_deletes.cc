@@ -1,5 +1,6 @@
 #include "services/feed/jobs/pending_deletes.h"
 
+#include "runtime/check.h"
 #include "runtime/planted.h"
 #include "runtime/text.h"
 #include "services/feed/jobs/spare_keys.h"
@@ -15,6 +16,16 @@ constexpr uint64_t kRecentDeletesUs = 3'600'000'000;
 // A deletion is held from these numbers of objects on, if it takes all, half, a tenth, or any share of the source.
 constexpr uint64_t kAllDeletedMin = 3, kHalfDeletedMin = 10, kTenthDeletedMin = 100, kAnyDeletedMin = 10'000;
 constexpr uint64_t kTenths = 10;
+
+// The new name of a renamed file may have been given to another file since, or the file may have been emptied.
+bool has_content_of(const SourceObject& renamed, const PendingDelete& pending) {
+    if (!pending.size || planted("only-deletes-are-losses")) return true;
+    if (renamed.data.size == 0) return pending.size == 0U;
+    // The stamp has no inode, or one from before a restore, if the replica was not written from this file.
+    const bool looks_unchanged = renamed.data.size == pending.size &&
+                                 (!pending.file_time_us || renamed.data.file_time_us == pending.file_time_us);
+    return renamed.version.file().inode() == pending.inode || looks_unchanged;
+}
 
 }  // namespace
 
@@ -51,16 +62,18 @@ void PendingDeletes::tick() {
     renewed_clock_us_ = state_.clock_us;
 }
 
-Task<> PendingDeletes::add(const Replica& replica, std::string moved_to, bool needs_confirmation) {
+Task<> PendingDeletes::add(const Replica& replica, PendingDelete reason) {
+    SANDSTORE_CHECK(!reason.is_loss || is_spare_key(replica.key), replica.key, " is no spare");
     // After a crash, the row would otherwise wait until the clock has caught up with it.
     if (clock_us() > renewed_clock_us_ + kUnstoredClockMaxUs) co_await running_.job.save();
+    reason.etag = replica.etag;
+    reason.stamp = replica.header(kStampHeader);
+    reason.size = replica.data.size;
+    reason.file_time_us = replica.data.file_time_us;
+    reason.inode = replica.stamp.inode;
+    reason.noted_us = clock_us();
     Json::Value json;
-    write_state(PendingDelete{.etag = replica.etag,
-                              .stamp = std::string(replica.header(kStampHeader)),
-                              .moved_to = std::move(moved_to),
-                              .needs_confirmation = needs_confirmation,
-                              .noted_us = clock_us()},
-                &json);
+    write_state(std::move(reason), &json);
     pb::ChangeRows request;
     cluster::add_put(&request, rows_ + replica.key, json_line(json));
     co_await running_.site.rows.change(std::move(request));
@@ -81,9 +94,20 @@ bool PendingDeletes::confirm(uint64_t noted_before_us) {
 uint64_t PendingDeletes::due_us(std::string_view key, const PendingDelete& pending) const {
     if (!pending.ordered_us) return Deadline::kNever;
     if (is_confirmed(pending) || planted("delete-without-delay")) return 0;
-    const uint64_t delay_us =
-        std::min(running_.rule.delete_delay_us, is_spare_key(key) ? kDefaultDeleteDelayUs : UINT64_MAX);
+    const bool is_duplicate = is_spare_key(key) && !pending.is_loss;  // Its data has arrived under another key.
+    const uint64_t delay_us = std::min(running_.rule.delete_delay_us, is_duplicate ? kDefaultDeleteDelayUs : UINT64_MAX);
     return state_.is_held ? Deadline::kNever : *pending.ordered_us + delay_us;
+}
+
+// --- Counting
+
+Task<bool> PendingDeletes::is_unconfirmed_loss(std::string key, PendingDelete pending) {
+    if (is_confirmed(pending)) co_return false;
+    if (is_spare_key(key)) co_return pending.is_loss;
+    if (pending.moved_to.empty()) co_return true;
+    const std::optional<SourceObject> renamed = co_await comparer_.read_source(pending.moved_to);
+    if (!renamed) co_return true;
+    co_return !has_content_of(*renamed, pending);
 }
 
 Task<> PendingDeletes::review(const Documents& page, Arrival arrival, Tally* tally) {
@@ -100,10 +124,10 @@ Task<> PendingDeletes::review(const Documents& page, Arrival arrival, Tally* tal
             // At a full target, the earlier changes may need the space.
             arrived_us = running_.target.is_full() && pending.moved_to.empty() ? UINT64_MAX : arrival.recorded_us;
         } else if (!object) {
-            std::optional<SourceObject> renamed;
-            if (!pending.moved_to.empty()) renamed = co_await comparer_.read_source(pending.moved_to);
+            const bool is_lost = co_await is_unconfirmed_loss(row.first, pending);
             ++tally->unconfirmed;
-            if (!renamed && !is_spare_key(row.first)) ++tally->deleted;
+            if (is_lost) ++tally->lost;
+            if (is_lost && pending.is_loss) ++tally->overwritten;
             tally->needs_confirmation |= pending.needs_confirmation;
         }
         if (!object && (pending.ordered_us || pending.noted_us >= arrived_us)) continue;
@@ -117,22 +141,76 @@ Task<> PendingDeletes::review(const Documents& page, Arrival arrival, Tally* tal
     if (!request.changes().empty()) co_await running_.site.rows.change(std::move(request));
 }
 
-// It lists only as much of the source as the number of deletes calls for.
+Task<PendingDeletes::Tally> PendingDeletes::count(Arrival arrival) {
+    Tally tally;
+    Documents page = co_await running_.site.list_page(rows_, "", kDeletesPerPage);
+    while (!page.empty()) {
+        co_await review(page, arrival, &tally);
+        page = co_await running_.site.list_page(rows_, page.rbegin()->first, kDeletesPerPage);
+    }
+    SANDSTORE_CHECK(tally.overwritten <= tally.lost && tally.lost <= tally.unconfirmed && tally.unconfirmed <= tally.pending,
+                    tally.lost, " lost, ", tally.unconfirmed, " unconfirmed, ", tally.pending, " pending");
+    co_return tally;
+}
+
+// --- Holding
+
+// It lists only as much of the source as the number of losses calls for.
 Task<bool> PendingDeletes::is_mass_deletion(Tally tally) {
-    if (tally.needs_confirmation || tally.deleted == 0) co_return tally.needs_confirmation;
-    const uint64_t deleted = state_.recent + tally.deleted;
-    if (running_.rule.delete_limit != 0) co_return deleted > running_.rule.delete_limit;
-    if (deleted >= kAnyDeletedMin) co_return true;
-    if (deleted * kTenths <= objects_min_) co_return false;
+    const uint64_t lost = state_.recent + tally.lost;
+    if (lost == 0) co_return false;
+    if (running_.rule.delete_limit != 0) co_return lost > running_.rule.delete_limit;
+    if (lost >= kAnyDeletedMin) co_return true;
+    if (lost * kTenths <= objects_min_) co_return false;
     uint64_t left = 0;
-    for (std::optional<std::string> after = ""; after && left <= 2 * kTenths * deleted;) {
+    for (std::optional<std::string> after = ""; after && left <= 2 * kTenths * lost;) {
         const ListedPage page = co_await comparer_.list_source("", *after);
         left += page.keys.size();
         after = page.last;
     }
-    objects_min_ = left + deleted;
-    co_return (tally.deleted >= kAllDeletedMin && left == 0) || (deleted >= kHalfDeletedMin && deleted >= left) ||
-        (deleted >= kTenthDeletedMin && deleted * kTenths > left + deleted);
+    left -= std::min(left, tally.overwritten);
+    objects_min_ = left + lost;
+    const bool takes_all = tally.lost >= kAllDeletedMin && left == 0;
+    const bool takes_half = lost >= kHalfDeletedMin && lost >= left;
+    const bool takes_a_tenth = lost >= kTenthDeletedMin && lost * kTenths > left + lost;
+    co_return takes_all || takes_half || takes_a_tenth;
+}
+
+Task<bool> PendingDeletes::must_hold(Tally tally) {
+    if (tally.unconfirmed == 0 || planted("mass-deletion-not-held")) co_return false;
+    // A hold lasts however many objects are added later, or a busy source would dilute the accident.
+    if (state_.is_held || tally.needs_confirmation) co_return true;
+    co_return co_await is_mass_deletion(tally);
+}
+
+// --- Deleting
+
+// Only rows that were due at `counted_us` are released, because the count has seen all that could hold them.
+Task<uint64_t> PendingDeletes::release(Arrival arrival, uint64_t counted_us, KeySink sink, Receipt receipt) {
+    // Without an arrival, the deletes that would make this a mass deletion may still be in the journal.
+    const bool is_count_complete = arrival.recorded_us != 0;
+    const uint64_t again_us = counted_us + (is_count_complete ? kDeleteRetryUs : 0);
+    uint64_t next_us = Deadline::kNever;
+    Documents page = co_await running_.site.list_page(rows_, "", kDeletesPerPage);
+    while (!page.empty()) {
+        for (const auto& row : page) {
+            const auto pending = read_state<PendingDelete>(row.second.json);
+            const uint64_t at_us = due_us(row.first, pending);
+            const bool is_due = at_us <= counted_us && (is_count_complete || is_confirmed(pending));
+            next_us = std::min(next_us, pending.ordered_us && !is_due ? at_us : again_us);
+            if (is_confirmed(pending) && !is_due) schedule_.request();
+            if (!pending.ordered_us) schedule_.note_unordered(pending.noted_us);
+            if (!is_due && at_us != Deadline::kNever) schedule_.note_due(std::max(at_us, counted_us));
+            if (!is_due) continue;
+            SANDSTORE_CHECK(pending.ordered_us.has_value(), "the delete of ", row.first, " overtakes other changes");
+            SANDSTORE_CHECK(!state_.is_held || is_confirmed(pending) || planted("delete-without-delay"),
+                            "the delete of ", row.first, " is held");
+            const Evidence evidence{.due_delete = row.second.version, .is_confirmed = is_confirmed(pending)};
+            co_await sink(row.first, evidence, receipt);
+        }
+        page = co_await running_.site.list_page(rows_, page.rbegin()->first, kDeletesPerPage);
+    }
+    co_return next_us;
 }
 
 Task<uint64_t> PendingDeletes::sweep(Arrival arrival, KeySink sink, Receipt receipt) {
@@ -144,38 +222,13 @@ Task<uint64_t> PendingDeletes::sweep(Arrival arrival, KeySink sink, Receipt rece
         at_us > clock_us())
         co_return schedule_.has_unordered() ? std::min(at_us, clock_us() + kDeleteRetryUs) : at_us;
     schedule_.begin();
-    Tally tally;
     const uint64_t counted_us = clock_us(), confirmed_us = state_.confirmed_us;
-    Documents page = co_await running_.site.list_page(rows_, "", kDeletesPerPage);
-    while (!page.empty()) {
-        co_await review(page, arrival, &tally);
-        page = co_await running_.site.list_page(rows_, page.rbegin()->first, kDeletesPerPage);
-    }
-    // A hold lasts however many objects are added later.
-    bool is_held = tally.unconfirmed != 0 && !planted("mass-deletion-not-held");
-    if (is_held && !state_.is_held) is_held = co_await is_mass_deletion(tally);
-    if (confirmed_us != state_.confirmed_us) co_return 0;
+    const Tally tally = co_await count(arrival);
+    const bool is_held = co_await must_hold(tally);
+    if (confirmed_us != state_.confirmed_us) co_return 0;  // A confirmation has outdated the count.
     state_.is_held = is_held;
     state_.pending = tally.pending;
-
-    uint64_t next_us = Deadline::kNever;
-    page = co_await running_.site.list_page(rows_, "", kDeletesPerPage);
-    while (!page.empty()) {
-        for (const auto& row : page) {
-            const auto pending = read_state<PendingDelete>(row.second.json);
-            // Without an arrival, the deletes that would make this a mass deletion may still be in the journal.
-            const uint64_t at_us = due_us(row.first, pending);
-            const bool is_due = at_us <= counted_us && (arrival.recorded_us != 0 || is_confirmed(pending));
-            const uint64_t again_us = counted_us + (arrival.recorded_us != 0 ? kDeleteRetryUs : 0);
-            next_us = std::min(next_us, pending.ordered_us && !is_due ? at_us : again_us);
-            if (is_confirmed(pending) && !is_due) schedule_.request();
-            if (!pending.ordered_us) schedule_.note_unordered(pending.noted_us);
-            if (!is_due && at_us != Deadline::kNever) schedule_.note_due(std::max(at_us, counted_us));
-            const Evidence evidence{.due_delete = row.second.version, .is_confirmed = is_confirmed(pending)};
-            if (is_due) co_await sink(row.first, evidence, receipt);
-        }
-        page = co_await running_.site.list_page(rows_, page.rbegin()->first, kDeletesPerPage);
-    }
+    const uint64_t next_us = co_await release(arrival, counted_us, std::move(sink), std::move(receipt));
     schedule_.end(clock_us());
     co_return next_us;
 }
@@ -185,10 +238,6 @@ Task<std::optional<PendingDelete>> PendingDeletes::find_due(std::string key, uin
     const auto pending = read_state<PendingDelete>(row.json);
     if (row.version != version || due_us(key, pending) > clock_us()) co_return std::nullopt;
     co_return pending;
-}
-
-void PendingDeletes::count_deleted(const PendingDelete& pending) {
-    if (pending.moved_to.empty() && !is_confirmed(pending)) ++state_.recent;
 }
 
 Task<> PendingDeletes::drop(std::string key, uint64_t version) {

@@ -6,7 +6,9 @@
 #include <vector>
 
 #include "runtime/async/job_runner.h"
+#include "runtime/features/replication.h"
 #include "runtime/hex.h"
+#include "runtime/planted.h"
 #include "runtime/text/base64.h"
 #include "runtime/text/utf8.h"
 #include "services/feed/jobs/replication_rule.h"
@@ -14,6 +16,7 @@
 #include "services/s3/protocol/change_time_header.h"
 #include "services/s3/protocol/checksums.h"
 #include "services/s3/protocol/cluster_header.h"
+#include "services/s3/protocol/lineage_header.h"
 #include "services/s3/protocol/words.h"
 
 namespace sandstore::feed {
@@ -23,6 +26,7 @@ constexpr uint64_t kRemoteResponseBytesMax = 4 << 20;
 constexpr uint64_t kRemoteReadSilenceMs = 15'000;
 constexpr size_t kRemoteErrorBytesMax = 300;
 constexpr size_t kOvertakingBytesMax = 64 << 10;
+constexpr const char* kListedVersionsMax = "16";
 constexpr int kTargetIsFull = 507;
 constexpr uint64_t kFullRememberedUs = 60'000'000;
 constexpr uint64_t kTargetSearchEveryUs = 5'000'000;
@@ -64,6 +68,16 @@ RemoteBucket::RemoteBucket(Site& site, const ReplicationRule& rule, KnownTarget 
 
 std::string RemoteBucket::path_of(const std::optional<std::string>& key) const {
     return str_cat("/", s3::url_encode(rule_.target_bucket), key ? "/" + s3::url_encode(prefix_ + *key, true) : "");
+}
+
+std::string RemoteBucket::copy_source_of(const Replica& replica) const {
+    const std::string& id = replica.old_version_id;
+    return path_of(replica.key) + (id.empty() ? "" : "?versionId=" + s3::url_encode(id));
+}
+
+void RemoteBucket::note_versioning(bool is_enabled) {
+    if (is_enabled != has_versioning_) has_written_without_version_ = false;
+    has_versioning_ = is_enabled;
 }
 
 // Small objects overtake large ones, whose later parts wait that much longer.
@@ -158,6 +172,11 @@ Task<ServiceResponse> RemoteBucket::call(RemoteRequest request) {
     if (response.code == s3::kNoSuchKey.http && may_be_missing) co_return response;
     if (response.code / 100 != 2 || (request.method == "POST" && remote_error_in(response)))
         throw RemoteRefusal(response);
+    // An early 200 to a copy or a completion has no version yet, and MinIO gives none to a folder object.
+    if (request.method == "PUT" && request.key && request.query.empty() && !is_copy && !request.key->ends_with('/')) {
+        const std::string_view version = value_in(response.headers, kVersionIdHeader);
+        has_written_without_version_ = (version.empty() || version == "null") && !planted("suspension-unnoticed");
+    }
     co_return response;
 }
 
@@ -189,15 +208,48 @@ Task<RemoteBucket::Page> RemoteBucket::list(std::string below, std::string after
     co_return page;
 }
 
-Task<std::optional<Replica>> RemoteBucket::head(std::string key) {
-    const RemoteRequest request{"HEAD", key, {}, {{s3::kChangeTimeHeader, "1"}}};
+Task<std::optional<Replica>> RemoteBucket::head(std::string key, std::string old_version_id) {
+    RemoteRequest request{"HEAD", key, {}, {{s3::kChangeTimeHeader, "1"}}};
+    if (!old_version_id.empty()) request.query["versionId"] = old_version_id;
+    // Below that level a node of an earlier release may have run the rule, and its replicas look like clients' writes.
+    const bool has_lineages = co_await site_.store.directories().has_level(feature::kLineage);
+    if (has_lineages) request.headers[s3::kLineageHeader] = "?";
     ServiceResponse response = co_await call(request);
     if (response.code == s3::kNoSuchKey.http) co_return std::nullopt;
-    co_return Replica(std::move(key), std::move(response.headers));
+    Replica replica(std::move(key), std::move(response.headers));
+    replica.old_version_id = std::move(old_version_id);
+    co_return replica;
+}
+
+Task<RemoteBucket::Versions> RemoteBucket::earlier_versions(std::string key) {
+    const RemoteRequest request{
+        "GET",
+        std::nullopt,
+        {{"versions", ""}, {"encoding-type", "url"}, {"max-keys", kListedVersionsMax}, {"prefix", prefix_ + key}}};
+    Versions found;
+    try {
+        const ServiceResponse response = co_await call(request);
+        const s3::Element listing = s3::Element::parse(response.body, "ListVersionsResult");
+        found.is_complete = !listing["IsTruncated"].is_true();
+        for (const s3::Element* version : listing.all("Version")) {
+            const std::string& text = (*version)["Key"].text;
+            if ((listing["EncodingType"].text == "url" ? s3::form_decode(text) : text) != prefix_ + key) {
+                found.is_complete = true;  // The key sorts before all that begin with it.
+            } else if (!(*version)["IsLatest"].is_true()) {
+                found.versions.push_back({version->needed("VersionId").text,
+                                          s3::whole_number((*version)["Size"].text).value_or(0),
+                                          lower_case(s3::unquoted((*version)["ETag"].text))});
+            }
+        }
+    } catch (const RemoteRefusal& refusal) {
+        if (refusal.code != s3::kAccessDenied.http && refusal.code != s3::kNotImplemented.http) throw;
+    }
+    co_return found;
 }
 
 Task<std::string> RemoteBucket::read(const Replica& replica, uint64_t offset, uint64_t length) {
     RemoteRequest request{"GET", replica.key};
+    if (!replica.old_version_id.empty()) request.query["versionId"] = replica.old_version_id;
     request.headers["if-match"] = replica.header("etag");
     request.headers["range"] = str_cat("bytes=", offset, "-", offset + length - 1);
     co_await wait_for_link(length);
@@ -255,6 +307,7 @@ Task<std::string> RemoteBucket::probe_origin(bool asks_for_sent) {
         known_.learn(rule_.url, std::string(origin()), value_in(response.headers, s3::kEndpointsHeader),
                      site_.router.wall_us());
     has_failed_ = false;
+    clock_us_ = s3::parse_http_time(value_in(response.headers, "date")).value_or(site_.router.wall_us());
     absence_.clear();
     if (const std::string_view sent = value_in(response.headers, kSentHeader); !sent.empty()) sent_ = sent;
     co_return std::string(value_in(response.headers, kPlacesHeader));

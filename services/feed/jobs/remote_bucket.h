@@ -52,6 +52,16 @@ class RemoteBucket {
         std::optional<std::string> last;  // Nothing: no more follow.
     };
 
+    struct Version {
+        std::string id;
+        uint64_t size = 0;
+        std::string etag;
+    };
+    struct Versions {
+        std::vector<Version> versions;  // The newest first, without delete markers.
+        bool is_complete = false;       // The key has no others.
+    };
+
     // Throws cluster::Error if the secret is unreadable.
     RemoteBucket(Site& site, const ReplicationRule& rule, KnownTarget known = {});
 
@@ -59,10 +69,13 @@ class RemoteBucket {
     // does not implement them.
     Task<ServiceResponse> call(RemoteRequest request);
     Task<Page> list(std::string below, std::string after);
-    Task<std::optional<Replica>> head(std::string key);
+    Task<std::optional<Replica>> head(std::string key, std::string old_version_id = "");
+    // The last few noncurrent versions of a key. None are known if the rule's key may not list them.
+    Task<Versions> earlier_versions(std::string key);
     Task<std::string> read(const Replica& replica, uint64_t offset, uint64_t length);
     Task<std::string> tags(std::string key);  // As in kTaggingHeader.
     std::string path_of(const std::optional<std::string>& key) const;
+    std::string copy_source_of(const Replica& replica) const;  // For kCopySourceHeader.
     Task<> abort_uploads(std::string key);  // As far as the service allows it.
     // Checks that the bucket can be listed, and returns its kPlacesHeader (replication_rule.h).
     Task<std::string> probe(bool asks_for_sent = false);
@@ -73,6 +86,10 @@ class RemoteBucket {
     // Otherwise it does so only if that URL was the address in use, as after a restore or a recovery of the target.
     void accept_successor() { accepts_successor_ = true; }
     const std::string& sent() const { return sent_; }  // See sent_objects.h.
+    uint64_t clock_us() const { return clock_us_; }  // The target's time at the last probe, in whole seconds.
+    // Whether its settings say so, and the last write has not shown otherwise by creating no version.
+    bool keeps_versions() const { return has_versioning_ && !has_written_without_version_; }
+    void note_versioning(bool is_enabled);
     bool is_full() const { return site_.router.now_us() < full_until_us_; }
     // Whether the bucket was found missing since the last call. One that is created again has no replicas.
     bool take_was_missing() { return std::exchange(was_missing_, false); }
@@ -105,6 +122,9 @@ class RemoteBucket {
     uint64_t small_free_us_ = 0;
     bool was_missing_ = false;
     bool knows_conditions_ = true;
+    bool has_versioning_ = false;
+    bool has_written_without_version_ = false;
+    uint64_t clock_us_ = 0;
     uint64_t link_free_us_ = 0;
     uint64_t full_until_us_ = 0;
     std::string sent_ = rule_.target_sent;

@@ -1,6 +1,7 @@
 #include "services/feed/jobs/replica.h"
 
 #include "actors/objects/file_ownership.h"
+#include "actors/objects/lineage.h"
 #include "actors/objects/object_headers.h"
 #include "runtime/crc32c.h"
 #include "runtime/hex.h"
@@ -10,6 +11,7 @@
 #include "services/policy/request_context.h"
 #include "services/s3/protocol/checksums.h"
 #include "services/s3/protocol/content_types.h"
+#include "services/s3/protocol/lineage_header.h"
 #include "services/s3/protocol/words.h"
 
 namespace sandstore::feed {
@@ -83,6 +85,15 @@ Replica::Replica(std::string own_key, ServiceHeaders head)
     parsed.check_against(etag, data.size, encryption.empty() || encryption == "AES256");  // SSE-S3 keeps the MD5.
     set_stamp(std::move(parsed));
     written_us = s3::parse_http_time(header("last-modified")).value_or(0);
+    const std::optional<s3::LineageHeader> recorded = s3::LineageHeader::parse(header(s3::kLineageHeader));
+    if (!recorded || planted("lineage-ignored")) return;
+    lineage = recorded->lineage;
+    pb::SiteWrite own;
+    own.set_sequence(recorded->sequence);
+    own.set_etag(etag);
+    write = lineage.has_origin() ? lineage.origin() : own;
+    if (is_cleared()) drop_stamp();
+    if (lineage.has_origin()) prove_stamp();
 }
 
 std::string_view Replica::header(std::string_view name) const {
@@ -151,6 +162,19 @@ bool SourceObject::is_source_of(const Replica& replica) const {
 
 bool SourceObject::is_replica_of(const Replica& original) const {
     return stamp.fingerprint == fingerprint(original.etag) && data.size == original.data.size;
+}
+
+pb::SiteWrite SourceObject::write(uint64_t site) const {
+    if (version.lineage().has_origin()) return version.lineage().origin();
+    pb::SiteWrite own;
+    own.set_site(site);
+    own.set_sequence(write_sequence_of(version));
+    own.set_etag(etag_of(version));
+    return own;
+}
+
+bool SourceObject::has_seen(const Replica& replica) const {
+    return replica.write && sandstore::has_seen(version.lineage(), *replica.write);
 }
 
 std::string rule_id_of(std::string_view rule_name) {

@@ -9,7 +9,14 @@ namespace sandstore::feed {
 
 inline constexpr const char* kStampHeader = "x-amz-meta-sandstore-replica";
 inline constexpr const char* kTaggingHeader = "x-amz-tagging";
-inline constexpr uint64_t kReplicaPartBytes = 8 << 20;  // A larger object is sent in parts.
+inline constexpr const char* kVersionIdHeader = "x-amz-version-id";
+// A larger object is sent in parts. The simulator lowers it, so that objects of a few bytes have several.
+#ifdef SANDSTORE_PLANTED_FAULTS
+inline uint64_t simulated_part_bytes = 8 << 20;
+[[maybe_unused]] static const uint64_t& kReplicaPartBytes = simulated_part_bytes;
+#else
+inline constexpr uint64_t kReplicaPartBytes = 8 << 20;
+#endif
 inline constexpr size_t kStampMd5Digits = 8;
 
 // RULE-GENERATION-FINGERPRINT[.KEY_HASH[.INODE]]-CHANGED_US-SIZE-MARK[-START_OF_ETAG[.PARTS]]
@@ -58,6 +65,8 @@ struct Replica {
     Replica(std::string own_key, ServiceHeaders head);  // From the response to HeadObject.
 
     std::string_view header(std::string_view name) const;
+    // The target's server attests that a client has replaced a replica by this object, whatever its stamp says.
+    bool is_cleared() const { return !lineage.has_origin() && !lineage.seen().empty(); }
     void prove_stamp();  // Also one that its ETag does not fit.
     void drop_stamp();
 
@@ -68,7 +77,11 @@ struct Replica {
     Stamp stamp;
     uint64_t written_us = 0;        // In whole seconds.
     bool has_verified_row = false;  // See verified_pairs.h.
-    std::string equal_source_etag;  // From that row. Empty: none is known.
+    std::string equal_source_etag;  // From that row: the ETag of a source object with this data. Empty: none is known.
+    std::string equal_in_generation;  // The generation of the rule that has stored that row.
+    std::string old_version_id;       // Not empty: the object is this noncurrent version of its key.
+    pb::Lineage lineage;              // Empty unless a Sandstore cluster has recorded one.
+    std::optional<pb::SiteWrite> write;  // The write that made the object, if the target is a Sandstore cluster.
 
  private:
     void set_stamp(Stamp checked);
@@ -82,6 +95,9 @@ struct SourceObject {
     uint64_t changed_us() const;
     bool is_source_of(const Replica& replica) const;    // By the replica's stamp, which may be unproven.
     bool is_replica_of(const Replica& original) const;  // By its own stamp, likewise.
+    // The client's write that the object goes back to. `site` is for one that was made here.
+    pb::SiteWrite write(uint64_t site = 0) const;
+    bool has_seen(const Replica& replica) const;  // By its lineage, it is or has replaced a replica of that object.
 
     pb::ObjectVersion version;
     Fields headers;         // Those that a replica gets, with its tags, but without these two:

@@ -10,6 +10,7 @@
 #include "services/feed/jobs/spare_keys.h"
 #include "services/objects/blobs.h"
 #include "services/policy/request_context.h"
+#include "services/s3/protocol/lineage_header.h"
 #include "services/s3/protocol/words.h"
 
 namespace sandstore::feed {
@@ -27,6 +28,19 @@ uint64_t buffer_bytes() {
 
 Fields if_unchanged(const std::optional<Replica>& replica) {
     return replica ? Fields{{"if-match", std::string(replica->header("etag"))}} : Fields{{"if-none-match", "*"}};
+}
+
+std::string lineage_of_replica(const ReplicationRule& rule, const SourceObject& object) {
+    s3::LineageHeader header{.lineage = object.version.lineage()};
+    *header.lineage.mutable_origin() = object.write(site_id_of(rule));
+    return header.text();
+}
+
+// S3 takes an upload's metadata at its start, but the lineage belongs to the request that makes the version.
+Fields completion_headers(const RemoteRequest& create, Fields condition) {
+    if (const auto lineage = create.headers.find(s3::kLineageHeader); lineage != create.headers.end())
+        condition.insert(*lineage);
+    return condition;
 }
 
 }  // namespace
@@ -60,6 +74,8 @@ Task<RemoteRequest> ReplicaWriter::request_for(std::string key, const SourceObje
                       .inode = object.version.file().inode()};
     request.headers[kStampHeader] = stamp.text(key, object.data.size) + Stamp::etag_suffix(etag);
     if (!object.ownership.empty()) request.headers[kOwnershipHeader] = object.ownership;
+    const bool has_lineages = co_await running_.site.store.directories().has_level(feature::kLineage);
+    if (has_lineages) request.headers[s3::kLineageHeader] = lineage_of_replica(running_.rule, object);
     co_return request;
 }
 
@@ -145,7 +161,10 @@ Task<> ReplicaWriter::remove(const Replica& replica) {
 
 Task<std::string> ReplicaWriter::write_object(RemoteRequest request, uint64_t size, Fields condition,
                                               PartWriter write_part) {
-    if (size > kReplicaPartBytes) co_return co_await write_in_parts(request, size, condition, write_part);
+    if (size > kReplicaPartBytes) {
+        const Fields completion = completion_headers(request, std::move(condition));
+        co_return co_await write_in_parts(request, size, completion, write_part);
+    }
     request.headers.merge(condition);
     co_return co_await write_part(std::move(request), 0, size);
 }
@@ -212,7 +231,7 @@ Task<std::string> ReplicaWriter::send_bytes(PartReader read, RemoteRequest reque
 
 Task<std::string> ReplicaWriter::copy_bytes(const Replica* equal, RemoteRequest request, uint64_t offset,
                                             uint64_t length) {
-    request.headers[kCopySourceHeader] = running_.target.path_of(equal->key);
+    request.headers[kCopySourceHeader] = running_.target.copy_source_of(*equal);
     request.headers["x-amz-copy-source-if-match"] = equal->header("etag");
     if (length != equal->data.size)
         request.headers["x-amz-copy-source-range"] = str_cat("bytes=", offset, "-", offset + length - 1);

@@ -41,7 +41,7 @@ class ReplicaWriter {
     Task<std::string> copy_bytes(const Replica* equal, RemoteRequest request, uint64_t offset, uint64_t length);
     Task<ServiceResponse> write(RemoteRequest request);
 
-    const RunningRule running_;
+    const RunningRule& running_;
     SiteComparer& comparer_;
     const RuleHistory& history_;
     const s3::BucketPointer source_;

@@ -1,7 +1,9 @@
 // Runs a Replicator while that is safe: the source is the one that the rule was made for, has lost nothing, and gets no
 // replicas back from the target. Otherwise the rule stops, and the target stays as it is.
+#include "runtime/text.h"
 #include "services/feed/jobs/replication_rule.h"
 #include "services/feed/jobs/replicator.h"
+#include "services/feed/jobs/target_versioning.h"
 
 namespace sandstore::feed {
 namespace {
@@ -19,6 +21,7 @@ class ReplicationJob final : public Job {
         status->set_error(!stop_reason_.empty()    ? stop_reason_
                           : !source_error_.empty() ? source_error_
                                                    : target_error_);
+        status->set_notice(notice_);
         replicator_ ? replicator_->describe(status) : describe_idle(status);
         status->set_pending_deletes(progress_.deletes.pending);
         status->set_held_deletes(progress_.deletes.is_held ? progress_.deletes.pending : 0);
@@ -53,10 +56,14 @@ class ReplicationJob final : public Job {
     }
 
     Task<> run(RemoteBucket& target) {
+        if (replicator_ && replicator_->relies_on_versions() != target.keeps_versions()) {
+            replicator_.reset();
+            co_return;  // The next round verifies the source, and starts the rule on the other path.
+        }
         if (!replicator_ && target_error_.empty()) {
             co_await site_.remove_all(delete_rows_of(context_.name), delete_rows_of(context_.name, rule_));
             const bool is_in_doubt = co_await may_be_rolled_back(site_, progress_);
-            replicator_.emplace(RunningRule{context_, site_, rule_, progress_, target}, is_in_doubt);
+            replicator_.emplace(context_, rule_, progress_, target, is_in_doubt);
         }
         const Document requests = co_await site_.get(request_row_of(context_.name, rule_));
         if (replicator_) replicator_->follow(read_state<RuleRequests>(requests.json));
@@ -96,11 +103,27 @@ class ReplicationJob final : public Job {
         co_return is_rewound_ ? "its source was restored or recovered, and may be older than the target" : "";
     }
 
+    Task<> check_versioning() {
+        TargetVersioning versioning;
+        try {
+            versioning = co_await read_versioning(*target_, rule_.target_prefix);
+        } catch (const RemoteRefusal& refusal) {
+            // A service that fails only this request must not stop the rule. Its writes still show a suspension.
+            if (replicator_) co_return;
+            versioning.obstacle = str_cat("the target's versioning cannot be read (", refusal.what(), ")");
+        }
+        target_->note_versioning(versioning.keeps_versions());
+        if (versioning.keeps_versions() && !target_->keeps_versions())
+            versioning.obstacle = "the target creates no versions, although its versioning is enabled";
+        notice_ = versioning.notice(context_.name, rule_.kept_days == 0 ? kDefaultKeptDays : rule_.kept_days);
+    }
+
     Task<> check_target() {
         const bool is_due = target_->wants_probe() || site_.router.now_us() >= probed_us_ + kProbeEveryUs;
         if (replicator_ && target_error_.empty() && !is_due) co_return;
         try {
             const std::string places = co_await target_->probe();
+            co_await check_versioning();
             probed_us_ = site_.router.now_us();
             target_error_.clear();
             if (closes_loop(rule_, places)) stop_reason_ = kLoopRefusal;
@@ -118,6 +141,7 @@ class ReplicationJob final : public Job {
     std::string stop_reason_;
     std::string source_error_;
     std::string target_error_;
+    std::string notice_ = rule_.notice;
     bool is_rewound_ = false;
     bool is_guarded_ = false;
     uint64_t probed_us_ = 0;

@@ -2,9 +2,11 @@
 
 #include "runtime/crc32c.h"
 #include "runtime/features/replication.h"
+#include "runtime/hex.h"
 #include "runtime/text.h"
 #include "services/feed/file_records.h"
 #include "services/feed/jobs/sent_objects.h"
+#include "services/s3/protocol/checksums.h"
 #include "services/s3/protocol/words.h"
 
 namespace sandstore::feed {
@@ -89,6 +91,11 @@ Task<bool> may_be_rolled_back(Site& site, const RuleProgress& progress) {
     if (std::ranges::any_of(own.nodes(), was_running)) co_return false;
     const pb::ClusterStatus all = co_await site.router.status(false);
     co_return std::ranges::none_of(all.nodes(), was_running);
+}
+
+uint64_t site_id_of(const ReplicationRule& rule) {
+    const std::string source = rule.is_directory() ? str_cat(rule.inode, "-", rule.birth_time_us) : rule.bucket_id;
+    return from_big_endian(s3::Hash().add(str_cat(rule.cluster, "/", source)).finish().substr(0, sizeof(uint64_t)));
 }
 
 Feed replication_feed(const Site& site, const ReplicationRule& rule) {

@@ -22,6 +22,7 @@ Task<bool> source_exists(Site& site, const ReplicationRule& rule);
 // Whether every node has started since the job's `progress` was last renewed. Only the target can tell such a restart
 // from a rollback of the disks.
 Task<bool> may_be_rolled_back(Site& site, const RuleProgress& progress);
+uint64_t site_id_of(const ReplicationRule& rule);  // Of its source, as in pb::SiteWrite.
 Feed replication_feed(const Site& site, const ReplicationRule& rule);
 
 bool is_replicated(const ReplicationRule& rule, std::string_view key);  // Not the prefix itself, nor a directory.

@@ -29,6 +29,8 @@ void visit_members(ReplicationRule& state, const auto& visit) {
     visit("places", state.places);
     visit("target_sent", state.target_sent);
     visit("known_target", state.known_target);
+    visit("notice", state.notice);
+    visit("kept_days", state.kept_days);
     visit("access_key", state.access_key);
     visit("secret", state.secret);
     visit("region", state.region);
@@ -86,6 +88,7 @@ void visit_members(RuleProgress& state, const auto& visit) {
     visit("finished_request", state.finished_request);
     visit("found", state.found);
     visit("proven_us", state.proven_us);
+    visit("has_recorded_equality", state.has_recorded_equality);
     visit("synced_us", state.synced_us);
     visit("complete_us", state.complete_us);
     visit("has_set_aside", state.has_set_aside);
@@ -104,6 +107,10 @@ void visit_members(PendingDelete& state, const auto& visit) {
     visit("stamp", state.stamp);
     visit("moved_to", state.moved_to);
     visit("needs_confirmation", state.needs_confirmation);
+    visit("is_loss", state.is_loss);
+    visit("size", state.size);
+    visit("file_time_us", state.file_time_us);
+    visit("inode", state.inode);
     visit("noted_us", state.noted_us);
     visit("ordered_us", state.ordered_us);
 }
@@ -113,6 +120,7 @@ void visit_members(VerifiedPair& state, const auto& visit) {
     visit("target_etag", state.target_etag);
     visit("stamp", state.stamp);
     visit("proves_stamp", state.proves_stamp);
+    visit("generation", state.generation);
 }
 
 template <typename Value>

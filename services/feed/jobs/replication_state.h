@@ -19,23 +19,27 @@ inline constexpr size_t kListedFailuresMax = 10;
 
 // The row define/replication/NAME. Only commands change it. Times are by the wall clock.
 struct ReplicationRule {
-    std::string source;  // s3://BUCKET[/PREFIX] or :/DIRECTORY, and what that was when this generation began:
+    // --- The source. All but the first field are as of the start of this generation.
+    std::string source;  // s3://BUCKET[/PREFIX] or :/DIRECTORY.
     std::string bucket;
     std::string bucket_id;
     std::string prefix;
-    std::string path;  // URL-encoded.
+    std::string path;  // Of a directory, URL-encoded.
     uint64_t inode = 0;
     uint64_t birth_time_us = 0;
     std::string cluster;
     std::string place;  // See replication_rule.h.
 
-    std::string target;  // The URL, and its parts:
-    std::string url;
+    // --- The target
+    std::string target;  // The whole URL.
+    std::string url;     // Its scheme, host and port.
     std::string target_bucket;
     std::string target_prefix;
     std::string places;
     std::string target_sent;   // See sent_objects.h. As of before this rule filled the target's journal.
     KnownTarget known_target;  // As of the last command that asked the target.
+    std::string notice;        // TargetVersioning::notice(), as of the last command that knew it.
+    uint64_t kept_days = 0;    // The last --keep-versions that was given. 0: none, or it declined.
     std::string access_key;
     std::string secret;  // Encrypted.
     std::string region = "us-east-1";
@@ -43,8 +47,9 @@ struct ReplicationRule {
 
     std::string generation;  // `add` and `resync` begin a new one, with a new subscription and no progress.
     uint64_t since_us = 0;
-    uint64_t overwrites_until_us = 0;  // What the target had by then is replaced even if it is newer.
-    uint64_t complete_us = 0;          // As in RuleProgress, when it was paused.
+    // What the target had by this time of its own clock is replaced even if it is newer. 0: nothing is.
+    uint64_t overwrites_until_us = 0;
+    uint64_t complete_us = 0;  // As in RuleProgress, when it was paused.
     bool is_paused = false;
     uint64_t bandwidth = 0;  // Bytes per second. 0: no limit.
 
@@ -58,15 +63,15 @@ struct ReplicationRule {
 
 // The row request/NAME/GENERATION: what commands ask of the running job.
 struct RuleRequests {
-    uint64_t scan = 0;          // The number of the last requested scan,
-    uint64_t prune = 0;         // and of the last one that is to delete extra objects.
+    uint64_t scan = 0;          // The number of the last requested scan.
+    uint64_t prune = 0;         // The number of the last scan that is to delete extra objects.
     uint64_t confirmed_us = 0;  // Deletes that were noted before this time of the rule's clock are confirmed.
 };
 
 struct ScanFindings {
     uint64_t extra = 0;    // Objects that only the target has, other than pending deletes.
-    uint64_t skipped = 0;  // Names of a directory that cannot be objects,
-    uint64_t omitted = 0;  // and the regular files and directories among them.
+    uint64_t skipped = 0;  // Names of a directory that cannot be objects.
+    uint64_t omitted = 0;  // The skipped names that are regular files or directories.
     // The directories that have extra objects, each with a final slash, or kAnyDirectory.
     std::vector<std::string> extra_directories = {};
 };
@@ -89,8 +94,8 @@ struct DeleteProgress {
     uint64_t pending = 0;
     bool is_held = false;
     uint64_t confirmed_us = 0;
-    uint64_t recent = 0;  // Replicas deleted without a confirmation since the next.
-    uint64_t recent_since_us = 0;
+    uint64_t recent = 0;  // The losses of content that have reached the target without a confirmation in this hour.
+    uint64_t recent_since_us = 0;  // The start of that hour.
 };
 
 // The member `progress` of the row lease/replication/NAME. Only the job changes it.
@@ -98,19 +103,21 @@ struct RuleProgress {
     std::optional<RuleScan> scan;
     std::optional<RuleScan> next_scan;
     std::optional<uint64_t> scanned_us;        // The end of the last scan that was not quick.
-    uint64_t verified_us = 0;                  // The start of the last finished scan,
-    std::optional<uint64_t> finished_request;  // its number (nothing: an earlier release runs the job),
-    ScanFindings found = {.extra_directories = {kAnyDirectory}};  // and its result.
+    uint64_t verified_us = 0;                  // The start of the last finished scan.
+    std::optional<uint64_t> finished_request;  // The number of the last requested scan that has finished. Nothing: release 0.5 runs the job.
+    ScanFindings found = {.extra_directories = {kAnyDirectory}};  // The result of the last finished scan.
 
     uint64_t proven_us = 0;  // As `verified_us`, but not set by release 0.6, which took every stamp for proof.
+    // A full scan has stored the rows that ReplicaGuard::needs_record_of_equality() asks for.
+    bool has_recorded_equality = false;
 
     std::optional<uint64_t> synced_us;  // The lag counts from here.
     uint64_t complete_us = 0;           // All changes before this time have arrived or were set aside.
-    bool has_set_aside = false;
-    bool has_changes_aside = false;               // Some of these keys came from the journal.
-    std::map<std::string, std::string> failures;  // The first of them, with their errors.
-    std::optional<std::string> places;            // Of the last probe,
-    std::optional<KnownTarget> known_target;      // and of the last one that a Sandstore cluster has answered.
+    bool has_set_aside = false;  // Some keys keep failing, and are no longer in the journal.
+    bool has_changes_aside = false;               // A key that is set aside came from the journal.
+    std::map<std::string, std::string> failures;  // The first keys that are set aside, with their errors.
+    std::optional<std::string> places;            // As of the last probe.
+    std::optional<KnownTarget> known_target;      // As of the last probe that a Sandstore cluster has answered.
 
     uint64_t renewed_ms = 0;  // See rule_history.h.
     std::vector<std::vector<uint64_t>> pauses;
@@ -121,10 +128,14 @@ struct RuleProgress {
 
 // The row delete/NAME/GENERATION-DELETES_SINCE_US/KEY. Times are by the rule's clock.
 struct PendingDelete {
-    std::string etag;  // Of the object that is meant.
-    std::string stamp;
-    std::string moved_to;  // The key to which the source has renamed the file, if any.
+    std::string etag = {};   // Of the object that is meant.
+    std::string stamp = {};  // The header of that object.
+    std::string moved_to = {};  // The key to which the source has renamed the file, if any.
     bool needs_confirmation = false;
+    bool is_loss = false;  // The object is a spare of content that the source has lost.
+    std::optional<uint64_t> size = {};          // Of the object. Release 0.6 does not store it.
+    std::optional<uint64_t> file_time_us = {};  // As in DataTraits.
+    uint64_t inode = 0;                         // Of the source's file. 0: unknown.
     uint64_t noted_us = 0;
     std::optional<uint64_t> ordered_us = {};  // When all earlier changes had arrived.
 };
@@ -134,8 +145,9 @@ struct PendingDelete {
 struct VerifiedPair {
     std::string source_etag = {};
     std::string target_etag = {};
-    std::string stamp = {};     // The header of the target's object,
-    bool proves_stamp = false;  // and whether it describes that source object.
+    std::string stamp = {};     // The header of the target's object.
+    bool proves_stamp = false;  // That header describes the source's object.
+    std::string generation = {};  // Of the rule that has found the objects equal. Empty: unknown.
 };
 
 // For the types of whole rows, and RuleProgress. A missing member keeps its default.

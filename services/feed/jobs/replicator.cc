@@ -24,18 +24,19 @@ bool are_one_rename(const pb::JournalRecord& one, const pb::JournalRecord& next)
 
 }  // namespace
 
-Replicator::Replicator(const RunningRule& running, bool may_be_rolled_back)
-    : running_(running),
-      router_(running.site.router),
-      progress_(running.progress),
-      comparer_(running.site, running.job.name, running.rule, running.target),
-      deletes_(running, comparer_),
-      unsent_(running, comparer_,
-              {std::bind_front(&Replicator::has_queued, this), std::bind_front(&RuleScanner::has_listed, &scanner_)}),
-      copier_(running, comparer_, deletes_, unsent_),
-      keys_(running, comparer_, copier_, unsent_),
-      scanner_(running, comparer_, keys_, std::bind_front(&Replicator::note_scan_end, this)),
-      reader_(router_, replication_feed(running.site, running.rule),
+Replicator::Replicator(const JobContext& job, const ReplicationRule& rule, RuleProgress& progress, RemoteBucket& target,
+                       bool may_be_rolled_back)
+    : running_(job, rule, progress, target),
+      started_us_(job.site.router.wall_us()),
+      router_(job.site.router),
+      progress_(progress),
+      comparer_(job.site, job.name, rule, target),
+      deletes_(running_, comparer_),
+      spares_(make_spare_keeper()),
+      copier_(running_, comparer_, deletes_, spares_.get()),
+      keys_(running_, comparer_, copier_, spares_.get()),
+      scanner_(running_, comparer_, keys_, std::bind_front(&Replicator::note_scan_end, this)),
+      reader_(router_, replication_feed(job.site, rule),
               {std::bind_front(&Replicator::take, this), std::bind_front(&Replicator::note_lost_source, this)}) {
     if (!progress_.scanned_us && !progress_.scan) {
         progress_.found = {};
@@ -44,12 +45,19 @@ Replicator::Replicator(const RunningRule& running, bool may_be_rolled_back)
     if (progress_.scanned_us && progress_.verified_us == 0) scanner_.request_quick();  // After an upgrade.
     // The keys that an earlier job had set aside are no longer in the journal.
     if (progress_.has_set_aside || may_be_rolled_back) scanner_.request_full(progress_.has_changes_aside);
-    if (std::exchange(progress_.deletes_since_us, running.rule.deletes_since_us) != running.rule.deletes_since_us) {
+    if (std::exchange(progress_.deletes_since_us, rule.deletes_since_us) != rule.deletes_since_us) {
         progress_.found.extra_directories = {kAnyDirectory};
         scanner_.request_full(false);
     }
     loops_.push_back(repeat(&Replicator::list_tree, &tree_error_));
     loops_.push_back(repeat(&Replicator::settle, &settle_error_));
+}
+
+std::unique_ptr<SpareKeeper> Replicator::make_spare_keeper() {
+    if (running_.keeps_versions) return nullptr;
+    const UnsentData::Intake intake{std::bind_front(&Replicator::has_queued, this),
+                                    std::bind_front(&RuleScanner::has_listed, &scanner_)};
+    return std::make_unique<SpareKeeper>(running_, comparer_, deletes_, intake);
 }
 
 void Replicator::follow(const RuleRequests& requests) {
@@ -94,6 +102,7 @@ void Replicator::note_news() {
 }
 
 Task<> Replicator::repeat(Task<> (Replicator::*round)(), std::string* error) {
+    const auto counted = running_.count_task();
     while (true) {
         try {
             co_await (this->*round)();
@@ -120,6 +129,7 @@ bool Replicator::has_queued(const pb::JournalPage& end) const {
 }
 
 Task<> Replicator::take(Batch batch) {
+    const auto counted = running_.count_task();
     if (batch.is_rewound) keys_.stop();
     if (has_lost_source()) throw std::runtime_error("the source was restored or recovered");
     const bool changes_omitted = progress_.found.omitted == 0 ? !batch.unserved.empty()
@@ -129,13 +139,13 @@ Task<> Replicator::take(Batch batch) {
     if (batch.has_gap) {
         progress_.found.extra_directories = {kAnyDirectory};
         scanner_.request_full(true);
-        unsent_.note_gap();
+        if (spares_) spares_->unsent().note_gap();
     }
     if (batch.has_gap || changes_omitted) co_await running_.job.save();
     co_await keys_.wait_for_room(KeyQueue::kKeysMax);
     while (trees_.size() >= KeyQueue::kKeysMax) co_await keys_.wait_for_progress();
     const std::vector<pb::JournalRecord>& records = batch.records;
-    unsent_.chains().note(records);
+    if (spares_) spares_->unsent().chains().note(records);
     for (size_t at = 0; at < records.size(); ++at) {
         if (!running_.rule.is_directory() || at + 1 == records.size() ||
             !are_one_rename(records[at], records[at + 1])) {
@@ -152,7 +162,7 @@ Task<> Replicator::take(Batch batch) {
 
 void Replicator::take_record(const pb::JournalRecord& record, const pb::JournalRecord* other_half, const Batch& batch) {
     const ReplicationRule& rule = running_.rule;
-    Evidence evidence{.may_have_changed = true, .is_recorded = !is_of_tree(record)};
+    Evidence evidence{.may_have_changed = true, .is_recorded = !is_of_tree(record), .is_new_change = record.time_us() > started_us_};
     if (is_removal(record)) {
         // If the new name cannot be a key, the replica under the old one is all that the target has.
         const bool is_hidden = std::ranges::any_of(batch.unserved, std::bind_front(are_one_rename, std::cref(record)));
@@ -204,7 +214,8 @@ Task<> Replicator::list_tree() {
 Task<> Replicator::await_arrival() {
     const ScopeExit notify([this] { news_.notify_all(); });
     const Feed feed = replication_feed(running_.site, running_.rule);
-    for (MoveChains::Rounds rounds(unsent_.chains());
+    const MoveChains none;  // With versions a delete destroys nothing, so the least number of rounds is enough.
+    for (MoveChains::Rounds rounds(spares_ ? spares_->unsent().chains() : none);
          rounds.begin_next() && !planted("replicas-change-in-any-order");) {
         const bool was_empty = co_await await_acknowledged(router_, feed);
         settle_error_.clear();

@@ -8,9 +8,12 @@ namespace sandstore::feed {
 
 class Replicator {
  public:
-    Replicator(const RunningRule& running, bool may_be_rolled_back);
+    // All must outlive it. It takes the simple path if the target keeps versions now.
+    Replicator(const JobContext& job, const ReplicationRule& rule, RuleProgress& progress, RemoteBucket& target,
+               bool may_be_rolled_back);
 
     bool has_lost_source() const { return keys_.is_stopped(); }  // It was restored or recovered.
+    bool relies_on_versions() const { return running_.keeps_versions; }
     void follow(const RuleRequests& requests);
     void describe(pb::FeedStatus* status);
 
@@ -28,6 +31,7 @@ class Replicator {
         uint64_t wall_us = 0;
     };
 
+    std::unique_ptr<SpareKeeper> make_spare_keeper();
     Task<> take(Batch batch);
     void take_record(const pb::JournalRecord& record, const pb::JournalRecord* other_half, const Batch& batch);
     Task<bool> note_lost_source();
@@ -40,12 +44,13 @@ class Replicator {
     Task<> settle();
     Task<> sweep(PendingDeletes::Arrival arrival);
 
-    const RunningRule running_;
+    const RunningRule running_;  // It is destroyed last, and then checks that no task is left.
+    const uint64_t started_us_;  // By the wall clock.
     cluster::Router& router_;
     RuleProgress& progress_;
     SiteComparer comparer_;
     PendingDeletes deletes_;
-    UnsentData unsent_;
+    std::unique_ptr<SpareKeeper> spares_;  // Null if the target keeps versions.
     ObjectCopier copier_;
     KeyQueue keys_;
     RuleScanner scanner_;
@@ -54,7 +59,7 @@ class Replicator {
     std::string settle_error_;
     uint64_t settle_us_ = 0;  // By the rule's clock.
     Moment written_;          // All writes before it have arrived, also those to open files.
-    Moment awaited_;          // The next value of that.
+    Moment awaited_;          // The next value of `written_`.
     ConditionVariable news_;
     std::vector<Task<>> loops_;
     JournalReader reader_;

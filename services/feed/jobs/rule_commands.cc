@@ -2,10 +2,12 @@
 
 #include "runtime/hex.h"
 #include "runtime/text.h"
+#include "runtime/text/escape_utf8.h"
 #include "services/feed/jobs/administration.h"
 #include "services/feed/jobs/pending_deletes.h"
 #include "services/feed/jobs/replication_rule.h"
 #include "services/feed/jobs/rule_report.h"
+#include "services/feed/jobs/target_versioning.h"
 #include "services/feed/jobs/verified_pairs.h"
 #include "services/s3/protocol/words.h"
 
@@ -28,16 +30,17 @@ class RuleCommand {
           before_(read_state<ReplicationRule>(stored->json)),
           rule_(before_) {}
 
-    Task<> remove(const std::function<Task<>()>& save) {
+    Task<Json::Value> remove(const std::function<Task<>()>& save) {
         co_await guard_source(site_, before_, "");  // First, or a failure could leave a guard without a rule.
         stored_.json = Json::Value();
         co_await save();
         co_await end_generation();
         co_await site_.remove_all(delete_rows_of(name_));
         co_await site_.remove_all(VerifiedPairs::rows_of(name_));
+        co_return Json::Value(Json::objectValue);
     }
 
-    Task<> change(const Documents& all, const std::function<Task<>()>& save) {
+    Task<Json::Value> change(const Documents& all, const std::function<Task<>()>& save) {
         if (action_ == "add") name_ends(all);
         const bool is_new = stored_.version == 0;
         const bool begins = is_new || action_ == "resync" || request_["overwrite_newer"].asBool();
@@ -48,14 +51,19 @@ class RuleCommand {
         if (begins) co_await bind_source(site_, &rule_);
         const bool has_new_access =
             request_.isMember("secret") || request_.isMember("access_key") || request_.isMember("region");
-        if (begins || action_ == "resume" || has_new_access) co_await check_target();
+        const bool asks_target =
+            begins || action_ == "resume" || has_new_access || request_.isMember("keep_versions_days");
+        if (asks_target) co_await check_target();
         if (is_new) demand_unshared_target(all);
+        Json::Value response(Json::objectValue);
+        if (asks_target) co_await settle_versioning(is_new, &response);
         if (begins) co_await begin_generation();
         write_state(rule_, &stored_.json);
         co_await save();
         if (begins && !is_new) co_await end_generation();
         const std::string guard = rule_.deletes ? name_ : "";
         co_await guard_source(site_, rule_, guard);
+        co_return response;
     }
 
     Task<Json::Value> ask_job() {
@@ -167,6 +175,7 @@ class RuleCommand {
                 rule_.places = co_await target.probe(true);
                 rule_.target_sent = target.sent();
                 rule_.known_target = target.known();
+                target_clock_us_ = target.clock_us();
                 break;
             } catch (const std::runtime_error& error) {
                 const auto* refusal = dynamic_cast<const RemoteRefusal*>(&error);
@@ -181,12 +190,33 @@ class RuleCommand {
         if (closes_loop(rule_, rule_.places) && !rule_.is_paused) cluster::fail(kFeedConflict, kLoopRefusal);
     }
 
+    // Only a new rule changes the target's settings without being asked to, so repeating `add` undoes no choice.
+    Task<> settle_versioning(bool is_new, Json::Value* response) {
+        const bool is_requested = request_.isMember("keep_versions_days");
+        const uint64_t days = request_.get("keep_versions_days", is_new ? kDefaultKeptDays : 0).asUInt64();
+        if (is_requested) rule_.kept_days = days;
+        RemoteBucket target(site_, rule_, rule_.known_target);
+        try {
+            std::vector<std::string> sentences;
+            if (days != 0) sentences = co_await keep_versions(target, rule_.target_prefix, days, is_requested);
+            for (const std::string& sentence : sentences) (*response)["notes"].append(escape_invalid_utf8(sentence));
+            const TargetVersioning versioning = co_await read_versioning(target, rule_.target_prefix);
+            const uint64_t wanted_days = rule_.kept_days == 0 ? kDefaultKeptDays : rule_.kept_days;
+            rule_.notice = escape_invalid_utf8(versioning.notice(name_, wanted_days));
+        } catch (const std::runtime_error& error) {
+            require(days == 0, str_cat("cannot set up versioning on ", rule_.target, ": ", error.what(),
+                                       ". Try again with --keep-versions=30d, or decline with --keep-versions=0"));
+        }
+        if (!rule_.notice.empty()) (*response)["notice"] = rule_.notice;
+    }
+
     Task<> note_completeness() {
         const uint64_t now_us = site_.router.wall_us();
         const Json::Value status = co_await rule_status(site_, name_, stored_);
         const bool is_idle =
             status["state"] == "following" && status["backlog"].asUInt64() + status["open_files"].asUInt64() == 0;
         if (is_idle) rule_.complete_us = now_us;
+        rule_.notice = status["notice"].asString();  // A paused rule does not ask the target.
     }
 
     Task<> demand_same_source() {
@@ -205,7 +235,9 @@ class RuleCommand {
         rule_.generation = to_hex(site_.router.world().random(kRuleGenerationBytes));
         rule_.cluster = site_.cluster();
         rule_.since_us = site_.router.wall_us();
-        rule_.overwrites_until_us = request_["overwrite_newer"].asBool() ? rule_.since_us : 0;
+        rule_.overwrites_until_us = request_["overwrite_newer"].asBool() ? target_clock_us_ : 0;
+        // That clock shows whole seconds. What is written after the command has returned must get a later one.
+        if (rule_.overwrites_until_us != 0) co_await site_.router.sleep(s3::kSecondUs);
         rule_.deletes_since_us = rule_.complete_us = 0;
         const Feed feed = replication_feed(site_, rule_);
         const FeedSummary summary = co_await subscribe(site_.router, feed);
@@ -226,6 +258,7 @@ class RuleCommand {
     Document& stored_;
     const ReplicationRule before_;
     ReplicationRule rule_;
+    uint64_t target_clock_us_ = 0;  // As of check_target().
 };
 
 }  // namespace
@@ -234,9 +267,8 @@ Task<Json::Value> change_rule(Site& site, const Json::Value& request, const Docu
                               std::function<Task<>()> save) {
     RuleCommand command(site, request, stored);
     if (s3::is_among("verify confirm prune", request["action"].asString())) co_return co_await command.ask_job();
-    const Task<> changing = request["action"] == "remove" ? command.remove(save) : command.change(all, save);
-    co_await changing;
-    co_return Json::Value(Json::objectValue);
+    const Task<Json::Value> changing = request["action"] == "remove" ? command.remove(save) : command.change(all, save);
+    co_return co_await changing;
 }
 
 }  // namespace sandstore::feed

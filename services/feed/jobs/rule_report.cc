@@ -135,6 +135,8 @@ Task<Json::Value> rule_status(Site& site, std::string name, Document definition)
     }
     if (entry["state"] != "scanning") entry["backlog"] = summary.backlog;
     entry["source"] = rule.source;
+    const bool is_job_current = lease.json["defined"].asUInt64() == definition.version;
+    if (!is_job_current || !entry.isMember("notice")) entry["notice"] = rule.notice;
     const KnownTarget known = latest_known_target(rule, progress);
     entry["target_address"] = known.detour.empty() ? rule.url : known.detour;
     entry["bandwidth"] = rule.bandwidth;

@@ -75,11 +75,14 @@ bool RuleScanner::has_listed(bool only_after_gap) const {
 }
 
 Task<> RuleScanner::keep_scanning() {
+    const auto counted = running_.count_task();
     cluster::Router& router = running_.site.router;
     co_await router.sleep(0);  // The owner makes its first requests.
     while (true) {
         const uint64_t due_us = progress_.scanned_us.value_or(0) + pause_us_, now_us = router.wall_us();
-        if (!progress_.scan && !progress_.next_scan && now_us < due_us) {
+        // After an upgrade, or when the target has lost its versioning.
+        const bool lacks_records = !running_.keeps_versions && !progress_.has_recorded_equality;
+        if (!progress_.scan && !progress_.next_scan && now_us < due_us && !lacks_records) {
             co_await requested_.wait(Deadline(router, due_us - now_us));
             continue;
         }
@@ -135,6 +138,7 @@ Task<> RuleScanner::scan_all() {
     progress_.verified_us = progress_.proven_us = scan.started_us;
     progress_.finished_request = std::max(progress_.finished_request.value_or(0), scan.request);
     if (!scan.is_quick) progress_.scanned_us = running_.site.router.wall_us();
+    if (!scan.is_quick) progress_.has_recorded_equality = !running_.keeps_versions;
     if (is_periodic_scan(scan)) {
         const uint64_t now_us = running_.site.router.wall_us();
         pause_us_ = pause_after_us(now_us - std::min(now_us, scan.started_us), scanned_keys_);

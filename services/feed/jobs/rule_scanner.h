@@ -34,7 +34,7 @@ class RuleScanner {
     Task<std::vector<std::string>> extra_keys(const ListedPage& page, std::string after);
     bool may_differ(const ListedPage::Pair& pair) const;
 
-    const RunningRule running_;
+    const RunningRule& running_;
     RuleProgress& progress_;
     SiteComparer& comparer_;
     KeyQueue& keys_;

@@ -48,6 +48,7 @@ class Service::Holder {
         pb::FeedStatus status = status_;
         if (job_) job_->describe(&status);
         status.set_error(escape_invalid_utf8(status.error()));
+        status.set_notice(escape_invalid_utf8(status.notice()));
         return status;
     }
 

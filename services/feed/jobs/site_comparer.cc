@@ -1,6 +1,7 @@
 #include "services/feed/jobs/site_comparer.h"
 
 #include "actors/objects/file_ownership.h"
+#include "actors/objects/lineage.h"
 #include "actors/objects/object_headers.h"
 #include "runtime/hex.h"
 #include "runtime/text.h"
@@ -99,17 +100,19 @@ Task<KeyState> SiteComparer::read_both(std::string key) {
     co_return state;
 }
 
-Task<bool> SiteComparer::has_moved_and_changed(const Replica& replica, const SourceObject& successor) {
+Task<std::optional<pb::Attributes>> SiteComparer::find_moved_file(const Replica& replica,
+                                                                  const SourceObject& successor) {
     const uint64_t inode = replica.stamp.inode;
-    if (!rule_.is_directory() || inode == 0 || inode == successor.version.file().inode()) co_return false;
+    if (!rule_.is_directory() || inode == 0 || inode == successor.version.file().inode()) co_return std::nullopt;
     Message request;
     request->mutable_query()->mutable_stat()->mutable_at()->set_inode(inode);
     const Message reply = co_await site_.router.ask_group(pb::Group::default_instance(), std::move(request));
     const pb::StatusCode code = cluster::status_of(reply).code();
-    if (code != pb::STATUS_OK) co_return code != pb::STATUS_ENOENT&& code != pb::STATUS_ESTALE;
+    if (code == pb::STATUS_ENOENT || code == pb::STATUS_ESTALE) co_return std::nullopt;
+    if (code != pb::STATUS_OK) throw std::runtime_error("cannot look up the replica's file: " + pb::StatusCode_Name(code));
     const pb::Attributes& file = reply->query_result().attributes();
-    co_return file.links() != 0 &&
-        (file.size() != replica.data.size || file.modify_time_us() != replica.data.file_time_us);
+    if (file.links() == 0) co_return std::nullopt;
+    co_return file;
 }
 
 Task<ObjectDifference> SiteComparer::compare(const SourceObject& object, const Replica& replica,
@@ -149,19 +152,38 @@ Task<ObjectDifference> SiteComparer::compare(const SourceObject& object, const R
     }
     if (difference.kind == ObjectDifference::Kind::kNone || replica.stamp.generation == rule_.generation)
         co_return difference;
-    // The source's object was rewritten with its stamp, and the target still has the original.
-    if (difference.kind == ObjectDifference::Kind::kData && object.is_replica_of(replica)) co_return difference;
+    co_await compare_age(object, replica, &difference);
+    co_return difference;
+}
+
+Task<> SiteComparer::compare_age(const SourceObject& object, const Replica& replica, ObjectDifference* difference) {
+    using Ancestor = ObjectDifference::Ancestor;
     // A replica is as old as its original, and a restored file as old as its modification time.
     const uint64_t source_us = object.data.file_time_us.value_or(
         object.stamp.rule.empty() ? object.version.modified_us() : object.stamp.changed_us);
     if (replica.stamp.rule.empty()) {
-        difference.is_target_newer = co_await is_written_after(replica, source_us);
+        difference->is_written_later = co_await is_written_after(replica, source_us);
     } else {
         const uint64_t target_us = replica.data.file_time_us.value_or(replica.stamp.changed_us);
-        const bool is_doubtful = target_us == source_us && difference.kind != ObjectDifference::Kind::kMetadata;
-        difference.is_target_newer = target_us > source_us || is_doubtful;
+        const bool is_doubtful = target_us == source_us && difference->kind != ObjectDifference::Kind::kMetadata;
+        difference->is_written_later = target_us > source_us || is_doubtful;
     }
-    co_return difference;
+    // Without a lineage: the source's object was rewritten with its stamp, and the target still has the original.
+    const bool source_follows =
+        object.has_seen(replica) || (difference->kind == ObjectDifference::Kind::kData && object.is_replica_of(replica));
+    const bool target_follows = replica.is_cleared() && has_seen(replica.lineage, object.write());
+    if (target_follows) {
+        difference->ancestor = Ancestor::kSource;
+    } else if (source_follows) {
+        difference->ancestor = Ancestor::kTarget;
+    }
+    // The sequences of a key rise also while a clock is set back. A lower one is that of a restored object.
+    const bool is_source_restored = replica.lineage.has_origin() && !object.version.has_file() &&
+                                    !object.version.lineage().has_origin() &&
+                                    replica.lineage.origin().sequence() > object.version.sequence();
+    difference->is_target_newer = difference->ancestor == Ancestor::kUnknown
+                                      ? difference->is_written_later || is_source_restored
+                                      : difference->ancestor == Ancestor::kSource;
 }
 
 // Last-Modified has whole seconds, but some listings have milliseconds.

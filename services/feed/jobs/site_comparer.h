@@ -17,8 +17,13 @@ struct KeyState {
 struct ObjectDifference {
     enum class Kind : uint8_t { kNone, kMetadata, kData, kUnknown };
 
+    enum class Ancestor : uint8_t { kUnknown, kSource, kTarget };
+
     Kind kind = Kind::kNone;
-    bool is_target_newer = false;  // By the times of the objects. Never for a replica of this generation.
+    Ancestor ancestor = Ancestor::kUnknown;  // The object that the other one is known to have replaced.
+    bool is_written_later = false;  // The target's object is the later one by their times, which two clocks have given.
+    // By ancestry, or by the times if that is unknown. Never for a replica of this generation.
+    bool is_target_newer = false;
     bool loses_metadata = false;   // The target has another value for some of the source's metadata.
     bool has_read_data = false;
     bool is_rewritten = false;  // The target's object has the stamp of this source object, but other data.
@@ -49,8 +54,8 @@ class SiteComparer {
     Task<std::optional<SourceObject>> read_source(std::string key);
     Task<std::optional<Replica>> read_target(std::string key);
     Task<KeyState> read_both(std::string key);
-    // Whether the replica's file lives on under another name with later writes, as a rotated log does.
-    Task<bool> has_moved_and_changed(const Replica& replica, const SourceObject& successor);
+    // Returns the replica's file if it lives on under another name, while `successor` has taken its key.
+    Task<std::optional<pb::Attributes>> find_moved_file(const Replica& replica, const SourceObject& successor);
     // These read the data if nothing else decides. The result is unknown if that is more than `read_bytes_max`.
     Task<ObjectDifference> compare(const SourceObject& object, const Replica& replica, uint64_t read_bytes_max);
     Task<std::optional<bool>> has_same_data(const SourceObject& object, const Replica& replica,
@@ -64,6 +69,7 @@ class SiteComparer {
     Task<bool> is_written_after(const Replica& replica, uint64_t time_us);
 
  private:
+    Task<> compare_age(const SourceObject& object, const Replica& replica, ObjectDifference* difference);
     // As has_same_data(), but throws if the source changes.
     Task<std::optional<bool>> compare_data(const SourceObject& object, const Replica& replica, uint64_t read_bytes_max);
     Task<std::string> compute_etag(const SourceObject& object, bool in_parts);

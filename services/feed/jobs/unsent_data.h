@@ -1,4 +1,5 @@
-// Finds out whether the source has a replica's data under another key that has not arrived yet, as after a rename.
+// Only for a target without versions: finds out whether the source has a replica's data under another key that has not
+// arrived yet, as after a rename.
 //
 // Every such key is in the journal or in the queue, or is a file that a mount has not closed yet. A survey notes the
 // sizes of these files, waits until the journal has reached the queue, and reads the queued keys at the source. Data
@@ -64,7 +65,7 @@ class UnsentData {
     Task<> read_key(std::string key, uint64_t sought_bytes);
     Task<> survey(uint64_t sought_bytes);  // The size of the replica that has caused it.
 
-    const RunningRule running_;
+    const RunningRule& running_;
     SiteComparer& comparer_;
     const Intake intake_;
     MoveChains chains_;
@@ -75,13 +76,13 @@ class UnsentData {
     Mutex surveying_;
     std::optional<std::set<std::string>> done_;  // The keys that have left the queue during the running survey.
     uint64_t repeated_at_ = 0;                   // When a key last changed again.
-    uint64_t surveyed_at_ = 0;                   // The start of the last complete survey,
-    bool had_scanned_ = false;                   // and both results of Intake::has_scanned() as of then.
-    bool had_scanned_gap_ = false;
-    uint64_t failed_at_ = 0;  // The end of the last incomplete one.
+    uint64_t surveyed_at_ = 0;                   // The start of the last complete survey.
+    bool had_scanned_ = false;                   // Intake::has_scanned(false) at the start of the last survey.
+    bool had_scanned_gap_ = false;  // Intake::has_scanned(true) at the start of the last survey.
+    uint64_t failed_at_ = 0;  // The end of the last incomplete survey.
     uint64_t impatient_until_us_ = 0;
     uint64_t gaps_ = 0;
-    std::set<std::string> written_since_gap_;  // Some of them. The journal has all moves of their data.
+    std::set<std::string> written_since_gap_;  // Some keys that were written after the last gap. The journal has all moves of their data.
 };
 
 }  // namespace sandstore::feed

@@ -17,7 +17,8 @@ Task<> VerifiedPairs::apply_to(Replica* replica) const {
     const bool has_same_stamp = pair.stamp == replica->header(kStampHeader);
     if (!pair.source_etag.empty() && pair.target_etag == replica->etag) {
         replica->equal_source_etag = pair.source_etag;
-        if (has_same_stamp && pair.proves_stamp) replica->prove_stamp();
+        replica->equal_in_generation = pair.generation;
+        if (has_same_stamp && pair.proves_stamp && !replica->is_cleared()) replica->prove_stamp();
     } else if (has_same_stamp) {
         replica->drop_stamp();
     }

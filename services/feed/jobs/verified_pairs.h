@@ -1,6 +1,8 @@
 // Remembers that an object of the target has the data of a source object, where ETags and stamps cannot show it: at a
 // target whose ETags are no hashes of the data, and for replicas whose stamps name no ETag. Such data is then read
-// once, and not in every scan. A missing or outdated row only costs that reading. Tasks throw cluster::Error.
+// once, and not in every scan. At a target without versions, a row also shows that the source once had a client's
+// object, which may therefore be replaced. A missing row costs that reading, or sets the key aside. Tasks throw
+// cluster::Error.
 #pragma once
 
 #include "services/feed/jobs/replica.h"
@@ -17,7 +19,7 @@ class VerifiedPairs {
 
     static std::string rows_of(const std::string& rule_name);
 
-    // Sets `equal_source_etag`, and proves or drops the stamp, as far as the key's row allows.
+    // Sets the replica's `equal_` fields, and proves or drops the stamp, as far as the key's row allows.
     Task<> apply_to(Replica* replica) const;
     Task<> store(std::string key, VerifiedPair pair) const;
     Task<> forget(const Replica& replica) const;

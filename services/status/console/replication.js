@@ -30,6 +30,7 @@ import { actions, badge, blank, button, card, facts, table, toast } from "./widg
  * @property {number} delete_limit
  * @property {number} pending_deletes
  * @property {number} held_deletes
+ * @property {string} [notice]
  * @property {number} open_files
  * @property {number} extra
  * @property {number} skipped
@@ -135,7 +136,7 @@ async function add(bucket) {
     body: [
       field("Name", name),
       bucket.directory === undefined && field("Folder", folder, "Such as 2026, which copies 2026/a as a. Empty: all."),
-      field("Target", url, "An existing bucket in any S3 service. Older objects of the same name are overwritten."),
+      field("Target", url, "An existing bucket in any S3 service. It gets versioning, and keeps old versions for 30 days."),
       body,
     ],
     submit: "Add",
@@ -257,6 +258,7 @@ function ruleCard(rule) {
       "div",
       "stack",
       feedError(rule),
+      Boolean(rule.notice) && h("p", "notice", `Warning: ${rule.notice}.`),
       pending > 0 &&
         h(
           "div",

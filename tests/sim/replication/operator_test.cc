@@ -11,12 +11,17 @@
 namespace sandstore::feed {
 namespace {
 
+constexpr int64_t kWrongTimeS = 600;  // S3 accepts clocks that are 15 minutes apart.
+
 class OperatorRun {
  public:
     explicit OperatorRun(uint64_t seed)
         : sites_(seed, {.of_directory = seed % 2 == 0,
                         .journal_bytes = seed % 3 == 0 ? 500 : journal::kDefaultBytes,
-                        .has_opaque_etags = seed % 5 == 0}) {}
+                        .has_opaque_etags = seed % 5 == 0,
+                        .has_versions = seed / 2 % 2 == 1,
+                        .has_lineage = seed % 5 % 2 == 1,
+                        .has_parts = seed % 7 % 2 == 1}) {}
 
     // Returns the first violation with the steps that led to it, or an empty string.
     std::string run() {
@@ -29,6 +34,7 @@ class OperatorRun {
             kind < 10 ? use("a") : kind < 15 ? operate() : disturb();
         }
         if (sites_.violation.empty()) converge();
+        sites_.check_history();
         return sites_.violation.empty() ? "" : str_cat(sites_.violation, ", after", steps_);
     }
 
@@ -67,12 +73,15 @@ class OperatorRun {
         TwoSites::Objects objects = sites_.objects(site);
         std::erase_if(objects, [](const auto& one) { return is_spare_key(one.first); });
         const auto any_key = [&] { return std::next(objects.begin(), static_cast<int>(draw(objects.size())))->first; };
-        const uint64_t kind = objects.empty() ? 0 : draw(site == "a" ? 31 : 12);
+        const uint64_t kind = objects.empty() ? 0 : draw(site == "a" ? 36 : 12);
         const std::string key = kind < 4 ? new_key() : any_key();
         const std::string directory = key.substr(0, key.find('/') + 1);
         if (kind == 6 || kind == 7) {
             log("rewrite ", site, " ", key, kind == 7 ? " in parts" : "");
             sites_.rewrite(site, key, kind == 7);
+        } else if (kind == 8 && site == "b") {
+            log("restore the version of ", key);
+            sites_.restore_version(key);
         } else if (kind < 12) {
             log(kind < 8 ? "put " : "delete ", site, " ", key);
             kind < 8 ? sites_.put(site, key) : sites_.remove(site, key);
@@ -89,14 +98,36 @@ class OperatorRun {
             log("copy ", key, " ", copy, "; put a ", key);
             sites_.copy(key, copy);
             sites_.put("a", key);
+        } else if (kind < 32) {
+            log("touch ", key);
+            sites_.touch(key, kind == 30 ? kWrongTimeS : -kWrongTimeS);
         } else {
-            log("empty");
-            for (const auto& object : objects) sites_.remove(site, object.first);
+            have_accident(objects);
+        }
+    }
+
+    // One command at site a that destroys nearly everything.
+    void have_accident(const TwoSites::Objects& objects) {
+        constexpr const char* kAccidents[] = {"delete all", "empty all", "overwrite all", "move all onto one name"};
+        const uint64_t kind = draw(std::size(kAccidents));
+        ++names_;
+        log(kAccidents[kind]);
+        for (const auto& [key, object] : objects) {
+            if (kind == 0) sites_.remove("a", key);
+            if (kind == 1) sites_.make_empty(key);
+            if (kind == 2) sites_.put("a", key);
+            if (kind == 3) sites_.rename(key, str_cat("archive", names_));
         }
     }
 
     void disturb() {
-        const uint64_t kind = draw(5);
+        const uint64_t kind = draw(7);
+        if (kind == 5) {
+            const int64_t offset_s = (static_cast<int64_t>(draw(3)) - 1) * kWrongTimeS;
+            log("clock ", offset_s);
+            return sites_.shift_clock(offset_s);
+        }
+        if (kind == 6) return use("b");
         log(kind == 0 ? "crash" : kind == 1 ? "link" : "pass");
         if (kind == 0) return sites_.crash_a_node();
         if (kind > 1) return sites_.pass(draw(15));
@@ -145,7 +176,11 @@ class OperatorRun {
         command("remove", "b");
         command("add", "a", R"({"overwrite_newer": true})");
         command("resume");
-        const bool is_synced = sites_.await_sync("a", 100);
+        bool is_synced = sites_.await_sync("a", 100);
+        if (!is_synced && sites_.command("list")[0]["held_deletes"].asUInt64() != 0) {  // Spares of emptied objects.
+            command("confirm");
+            is_synced = sites_.await_sync("a", 100);
+        }
         sites_.check(is_synced, "it does not converge: " + json_line(sites_.command("list")));
     }
 
@@ -166,12 +201,28 @@ TEST(SimReplication, no_order_of_commands_and_faults_erases_the_second_site) {
         EXPECT_EQ(OperatorRun(seed).run(), "") << "seed " << seed;
 }
 
-TEST(SimReplication, the_generator_finds_a_replica_that_is_replaced_too_early) {
-    planted_fault = "no-spares";
+// The seeds begin at one that has found the bug, which saves time.
+void expect_generator_finds(const char* bug, uint64_t first_seed, std::string_view start) {
+    planted_fault = bug;
     std::string violation;
-    for (uint64_t seed = 1; seed <= 40 && violation.empty(); ++seed) violation = OperatorRun(seed).run();
+    uint64_t seed = first_seed;
+    for (; seed < first_seed + 60 && !violation.starts_with(start); ++seed) violation = OperatorRun(seed).run();
     planted_fault.clear();
-    EXPECT_TRUE(violation.starts_with("content that the source has is lost")) << violation;
+    EXPECT_TRUE(violation.starts_with(start)) << bug << ": " << violation;
+    testing::Test::RecordProperty(bug, str_cat("seed ", seed - 1));
+}
+
+TEST(SimReplication, the_generator_finds_a_replica_that_is_replaced_too_early) {
+    expect_generator_finds("no-spares", 1, "content that the source has is lost");
+}
+
+TEST(SimReplication, the_generator_finds_a_write_that_a_wrong_clock_loses) {
+    expect_generator_finds("clocks-decide-overwrites", 1, "an unchanged source replaces");
+}
+
+TEST(SimReplication, the_generator_finds_a_target_that_forgets) {
+    expect_generator_finds("target-stays-unversioned", 2, "a version cannot be brought back");
+    expect_generator_finds("expiry-replaces-lifecycle", 2, "a lifecycle rule is lost");
 }
 
 }  // namespace

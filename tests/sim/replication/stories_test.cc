@@ -20,6 +20,7 @@ std::string tell(Story story, TwoSites::Options options) {
     sites.command("add", "a", R"({"delete": true})");
     sites.check(sites.await_sync("a", 30), "the first copy does not end");
     story(sites);
+    sites.check_history();
     return sites.violation;
 }
 

@@ -1,22 +1,16 @@
 #include "tests/sim/replication/two_sites.h"
 
-#include "actors/objects/object_headers.h"
-#include "net/http/http_words.h"
 #include "runtime/hex.h"
 #include "runtime/text.h"
 #include "services/feed/jobs/replica.h"
-#include "services/feed/jobs/replication_rule.h"
-#include "services/s3/protocol/change_time_header.h"
 #include "services/s3/protocol/checksums.h"
 #include "services/s3/protocol/words.h"
-#include "services/s3/protocol/xml.h"
 
 namespace sandstore::feed {
 namespace {
 
-constexpr std::string_view kModelUrl = "http://s3.test/site-";
 constexpr const char* kSteadyNode = "node-1";
-constexpr uint64_t kLeastDelayUs = 10'000'000;
+constexpr uint64_t kModelPartBytes = 8;
 
 SimOptions cluster_options() {
     SimOptions options;
@@ -32,14 +26,11 @@ SiteOptions site_options(uint64_t journal_bytes) {
     return {{ClusterKey(std::string(32, 'k'))}, [] { return "cluster"; }, "us-east-1", journal_bytes};
 }
 
-std::string other_site(const std::string& site) {
-    return site == "a" ? "b" : "a";
-}
-
 }  // namespace
 
 TwoSites::TwoSites(uint64_t seed, Options options)
     : dice(seed, 92), options_(options), cluster_(3, seed, cluster_options()), worlds_(cluster_, seed) {
+    if (options.has_parts) simulated_part_bytes = kModelPartBytes;
     cluster_.start_all();
     pass(8);
     cluster::World world = worlds_.world(kSteadyNode);
@@ -47,6 +38,24 @@ TwoSites::TwoSites(uint64_t seed, Options options)
     site_.emplace(store_.emplace(world, s3::StoreOptions()), site_options(0));
     for (const char* site : {"a", "b"}) create(site);
     for (const char* id : {"node-2", "node-3"}) start(id);
+}
+
+TwoSites::~TwoSites() {
+    simulated_part_bytes = usual_part_bytes_;
+}
+
+void TwoSites::shift_clock(int64_t offset_s) {
+    clock_offset_us_ = offset_s * 1'000'000;
+    has_shifted_clock_ = true;
+}
+
+uint64_t TwoSites::clock_of(const std::string& site, uint64_t true_us) const {
+    return true_us + static_cast<uint64_t>(site == "b" ? clock_offset_us_ : 0);
+}
+
+void TwoSites::suspend_versioning() {
+    settings_["b"].versioning = "Suspended";
+    std::erase_if(protected_, [](const auto& one) { return one.first.first == "b"; });
 }
 
 void TwoSites::start(const std::string& id) {
@@ -91,6 +100,10 @@ void TwoSites::ask_root(Message request) {
 }
 
 void TwoSites::create(const std::string& site) {
+    settings_[site] = {.versioning = "", .lifecycle = std::string(kOperatorsLifecycle)};
+    const auto is_here = [&site](const auto& one) { return one.first.first == site; };
+    std::erase_if(old_versions_, is_here);
+    std::erase_if(protected_, is_here);
     pb::Bucket settings;
     settings.set_name("site-" + site);
     if (site == "a" && options_.of_directory) {
@@ -114,9 +127,14 @@ Task<> TwoSites::store(std::string site, std::string key, std::optional<Object> 
         step.mutable_origin()->set_cause(object->cause);
         version.set_size(object->content.size());
         version.set_etag(s3::Hash().add(object->content).finish());
-        if (object->is_multipart) {
-            version.set_etag(s3::Hash().add(version.etag()).finish());
-            version.set_parts_count(1);
+        if (object->lineage.has_origin()) *step.mutable_origin()->mutable_lineage() = std::exchange(object->lineage, {});
+        if (object->part_bytes != 0) {
+            s3::Hash whole;
+            for (size_t at = 0; at < object->content.size(); at += object->part_bytes) {
+                whole.add(s3::Hash().add(object->content.substr(at, object->part_bytes)).finish());
+                version.set_parts_count(version.parts_count() + 1);
+            }
+            version.set_etag(whole.finish());
         }
         const bool is_opaque = site == "b" && options_.has_opaque_etags;
         const std::string opaque = to_hex(s3::Hash().add(str_cat("opaque ", ++opaque_etags_)).finish());
@@ -145,28 +163,74 @@ Task<> TwoSites::store(std::string site, std::string key, std::optional<Object> 
     } else {
         co_await store_->change(bucket, key, step);
     }
+    keep_version(site, key);
     if (!object) co_return static_cast<void>(sites_[site].erase(key));
     const pb::ObjectsRead read = co_await store_->get(*bucket, key, kCurrentVersion, false);
     object->cause = pb::ChangeOrigin::REQUEST;
-    object->written_us = read.object().modified_us();
+    object->written_us = clock_of(site, read.object().modified_us());
+    object->version_id = is_versioned(site) ? str_cat("v", ++model_ids_) : "null";
+    arrived_[{site, key}][object->content] = contents_;
+    if (is_versioned(site)) protected_[{site, key}].insert(object->content);
     sites_[site][key] = *object;
+}
+
+void TwoSites::keep_version(const std::string& site, const std::string& key) {
+    const auto current = sites_[site].find(key);
+    if (current == sites_[site].end() || !(is_versioned(site) || current->second.version_id != "null")) return;
+    std::vector<Object>& old = old_versions_[{site, key}];
+    old.insert(old.begin(), current->second);
+}
+
+std::string TwoSites::new_content() {
+    return str_cat(++contents_, std::string(dice.below(3) * (options_.has_parts ? kModelPartBytes : 1), ' '));
+}
+
+void TwoSites::write(const std::string& site, const std::string& key, Object object) {
+    discard(site, key);
+    object.written_at = contents_;
+    placed_[{key, object.content}].push_back(contents_);
+    worlds_.finish(store(site, key, std::move(object)));
 }
 
 void TwoSites::put(const std::string& site, const std::string& key) {
     const Mutex::Lock held = lock();
-    discard(site, key);
-    worlds_.finish(store(site, key, Object{str_cat(++contents_, std::string(dice.below(3), ' ')), {}}));
-    placed_[{key, sites_[site][key].content}].push_back(contents_);
+    write(site, key, {.content = new_content()});
 }
 
 void TwoSites::rewrite(const std::string& site, const std::string& key, bool is_multipart) {
     const Mutex::Lock held = lock();
     if (!sites_[site].contains(key)) return;
-    discard(site, key);
-    Object next{.content = str_cat(++contents_), .headers = sites_[site][key].headers, .is_multipart = is_multipart};
+    Object next{.content = str_cat(++contents_),
+                .headers = sites_[site][key].headers,
+                .part_bytes = is_multipart ? kReplicaPartBytes : 0};
     next.content.resize(std::max(next.content.size(), sites_[site][key].content.size()), ' ');
-    worlds_.finish(store(site, key, next));
-    placed_[{key, next.content}].push_back(contents_);
+    write(site, key, next);
+}
+
+void TwoSites::make_empty(const std::string& key) {
+    const Mutex::Lock held = lock();
+    ++contents_;
+    write("a", key, {});
+}
+
+void TwoSites::touch(const std::string& key, int64_t offset_s) {
+    const Mutex::Lock held = lock();
+    if (!options_.of_directory || !sites_["a"].contains(key)) return;
+    const uint64_t now_us = store_->router().wall_us();
+    Message request;
+    pb::SetAttributes& attributes = *request->mutable_mutation()->mutable_set_attributes();
+    attributes.mutable_at()->set_path("/top/" + key);
+    attributes.set_modify_time_us(now_us + static_cast<uint64_t>(offset_s * 1'000'000));
+    ask_root(std::move(request));
+    sites_["a"][key].renamed_us = now_us;
+    touched_.insert(sites_["a"][key].content);
+}
+
+void TwoSites::restore_version(const std::string& key) {
+    const Mutex::Lock held = lock();
+    if (old_versions_[{"b", key}].empty()) return;
+    ++contents_;
+    write("b", key, old_versions_[{"b", key}].front());
 }
 
 void TwoSites::note_removal(const std::string& site, const std::string& key) {
@@ -200,11 +264,13 @@ void TwoSites::rename(const std::string& from, const std::string& to) {
         placed_[{next, object.content}].push_back(++contents_);
         if (options_.of_directory) {
             sites_["a"][next] = object;
+            sites_["a"][next].written_at = arrived_[{"a", next}][object.content] = contents_;
             if (!from.ends_with('/')) sites_["a"][next].renamed_us = store_->router().wall_us();
             sites_["a"].erase(key);
         } else {
             Object copied = object;
             copied.cause = pb::ChangeOrigin::COPY;
+            copied.written_at = contents_;
             worlds_.finish(store("a", next, copied));
             worlds_.finish(store("a", key, std::nullopt));
         }
@@ -216,9 +282,8 @@ void TwoSites::rename(const std::string& from, const std::string& to) {
 void TwoSites::copy(const std::string& from, const std::string& to) {
     const Mutex::Lock held = lock();
     if (!sites_["a"].contains(from)) return;
-    const Object copied{.content = sites_["a"][from].content, .cause = pb::ChangeOrigin::COPY};
-    placed_[{to, copied.content}].push_back(++contents_);
-    worlds_.finish(store("a", to, copied));
+    ++contents_;
+    write("a", to, {.content = sites_["a"][from].content, .cause = pb::ChangeOrigin::COPY});
 }
 
 // Content that the site also has under another key stays in use.
@@ -286,6 +351,10 @@ Json::Value TwoSites::command(const std::string& action, const std::string& rule
         Json::Value response =
             worlds_.finish(nodes_.at(dice.below(2) == 0 ? "node-2" : "node-3").feeds.administer(request));
         if (request.get("delete", {}) == false) is_deleting_ = false;
+        const std::string target = other_site(rule);
+        if (action == "add" && response["notes"].size() != 0)
+            check(is_versioned(target) != response.isMember("notice") || link.fault_percent != 0,
+                  "the operator is told wrongly: " + json_line(response));
         return response;
     } catch (const cluster::Error&) {
         return {};
@@ -317,152 +386,6 @@ bool TwoSites::await_sync(const std::string& rule, uint64_t seconds) {
         return true;
     }
     return false;
-}
-
-// --- The S3 service
-
-void TwoSites::check_change(const std::string& site, const std::string& key, const std::optional<Object>& next) {
-    if (!sites_[site].contains(key)) return;
-    const std::string content = sites_[site][key].content;
-    if (next && next->content == content) return;
-    // A rule sets an object aside, and names it, if a user has put a newer one under its key at the target.
-    const auto is_refused = [&](const std::string& source_key) {
-        const auto there = sites_[site].find(source_key);
-        return there != sites_[site].end() && !there->second.headers.contains(kStampHeader) &&
-               std::stoul(there->second.content) > std::stoul(content);
-    };
-    const auto count_at = [&](const std::string& name) {
-        return std::ranges::count_if(sites_[name], [&](const auto& one) {
-            return one.second.content == content &&
-                   (name == site || !(is_spare_key(one.first) || is_refused(one.first)));
-        });
-    };
-    const bool is_lost = count_at(site) == 1 && !discarded_.contains(content);
-    check(!is_lost || count_at(other_site(site)) == 0, "content that the source has is lost with " + key);
-    if (is_spare_key(key)) return;
-    if (next) {
-        const uint64_t number = std::stoul(content);
-        const bool was_moved_over_it = placed_.at({key, next->content}).back() > placed_.at({key, content}).front();
-        return check(std::stoul(next->content) > number || was_moved_over_it || number <= overwritable_,
-                     "a newer object is overwritten: " + key);
-    }
-    if (site == "b" && pruned_.contains(key)) return static_cast<void>(discarded_.insert(content));
-    check(!is_lost, "the last copy is deleted with " + key);
-    if (site == "a") return;
-    check(removed_us_.contains(key), "a delete was not asked for: " + key);
-    check(removed_us_[key] + kLeastDelayUs <= store_->router().now_us() || removed_us_[key] <= confirmed_us_,
-          "a delete comes early: " + key);
-}
-
-Task<ServiceResponse> TwoSites::send(OutsideCall call) {
-    call.sign(&call);
-    const auto is_below = [&](const std::string& prefix) {
-        return !prefix.empty() && !is_spare_key(call.request.url) &&
-               call.request.url.substr(kModelUrl.size() + 2).starts_with(prefix);
-    };
-    const auto has_fault = [this] { return dice.below(300) < link.fault_percent; };
-    uint64_t delay_us = 1000 + dice.below(20'000);
-    if (call.request.method == "PUT")
-        delay_us += is_below(link.slow_prefix) ? 60'000'000 : link.upload_us - dice.below(link.upload_us / 2);
-    const bool is_refused = is_below(link.refused_prefix) || has_fault();
-    const bool is_lost = !is_refused && has_fault();
-    if (is_lost || (!is_refused && has_fault()))
-        requests_.add(deliver(call, dice.below(3'000'000), [](const auto&) {}));
-    if (is_refused || is_lost) {
-        co_await worlds_.sleep(dice.below(200'000));
-        co_return ServiceResponse{.code = is_refused ? 500 : 0, .error = "timeout"};
-    }
-    co_await worlds_.sleep(delay_us);  // A request whose body is cut short is not applied.
-    const Awaited<ServiceResponse> response;
-    requests_.add(deliver(std::move(call), dice.below(20'000), response.callback()));
-    co_return co_await response;
-}
-
-Task<> TwoSites::deliver(OutsideCall call, uint64_t delay_us, std::function<void(ServiceResponse)> respond) {
-    co_await worlds_.sleep(delay_us);
-    ServiceResponse response{.code = 500};
-    try {
-        response = co_await serve(call);
-    } catch (const cluster::Error& error) {
-        check(false, str_cat("the model fails: ", error.what()));
-    }
-    respond(std::move(response));
-}
-
-Task<ServiceResponse> TwoSites::serve(const OutsideCall& call) {
-    const Mutex::Lock held = co_await writing_.lock(Deadline(store_->router()));
-    std::string_view rest = std::string_view(call.request.url).substr(kModelUrl.size());
-    std::string_view path = s3::take_until(&rest, "?");
-    const std::string site(s3::take_until(&path, "/")), key = s3::url_decode(path);
-    Fields query, headers = call.request.headers;
-    for (std::string_view value : s3::list_in(rest, "&")) {
-        const std::string name(s3::take_until(&value, "="));
-        query[name] = s3::url_decode(value);
-    }
-    if (key.empty()) co_return co_await list(site, query, headers);
-    ++object_requests;
-    if (call.request.method == "DELETE" && !link.may_delete) co_return ServiceResponse{.code = 403};
-    if (headers.contains("x-amz-copy-source") && !link.may_copy) co_return ServiceResponse{.code = 501};
-    Objects& objects = sites_[site];
-    const bool exists = objects.contains(key);
-    if (!exists && (call.request.method != "PUT" || headers.contains("if-match")))
-        co_return ServiceResponse{.code = 404};
-    if (call.request.method == "HEAD") {
-        ServiceResponse response{.code = 200, .headers = objects[key].headers};
-        response.headers["etag"] = objects[key].etag;
-        if (site == "b" && options_.has_opaque_etags) response.headers["x-amz-server-side-encryption"] = "aws:kms";
-        response.headers["content-length"] = str_cat(objects[key].content.size());
-        response.headers[s3::kChangeTimeHeader] = str_cat(std::max(objects[key].written_us, objects[key].renamed_us));
-        response.headers["last-modified"] = http_date(objects[key].written_us);
-        co_return response;
-    }
-    if (exists && headers["if-match"] != objects[key].etag) co_return ServiceResponse{.code = 412};
-    if (call.request.method == "GET") {
-        ++downloads;
-        co_return ServiceResponse{.code = 206, .body = objects[key].content};
-    }
-    std::optional<Object> next;
-    if (call.request.method == "PUT") {
-        if (!exists && objects.size() >= link.objects_max) co_return ServiceResponse{.code = 507};
-        if (is_spare_key(key)) ++spares;
-        next = Object{call.body, call.request.headers};
-        std::erase_if(next->headers, [](const auto& header) { return !is_stored_header(header.first); });
-        if (const std::string from = s3::url_decode(headers["x-amz-copy-source"]); !from.empty()) {
-            const auto copied = objects.find(from.substr(from.find('/', 1) + 1));
-            if (copied == objects.end() || headers["x-amz-copy-source-if-match"] != copied->second.etag)
-                co_return ServiceResponse{.code = 412};
-            next->content = copied->second.content;
-        } else {
-            check(!exists || objects[key].content != call.body, "equal data is sent again: " + key);
-            ++uploads;
-        }
-    }
-    check_change(site, key, next);
-    co_await store(site, key, next);
-    const std::string etag = next ? objects[key].etag : "";
-    co_return ServiceResponse{
-        .code = 200, .headers = {{"etag", etag}}, .body = str_cat("<Result><ETag>", etag, "</ETag></Result>")};
-}
-
-// Its pages are short, as those of S3 may be.
-Task<ServiceResponse> TwoSites::list(std::string site, Fields query, Fields headers) {
-    ServiceResponse response{.code = 200};
-    if (headers.contains(kPlacesHeader)) response.headers = co_await places_of(*site_, buckets_[site], "", headers);
-    s3::XmlWriter xml("ListBucketResult");
-    uint64_t room = 1 + dice.below(20);
-    std::string after = std::max(query["start-after"], query["continuation-token"]);
-    for (const auto& [key, object] : sites_[site]) {
-        if (key <= after || !key.starts_with(query["prefix"])) continue;
-        if (room-- == 0) {
-            xml.add("IsTruncated", "true").add("NextContinuationToken", after);
-            break;
-        }
-        xml.open("Contents").add("Key", key).add("Size", object.content.size()).add("ETag", object.etag);
-        xml.add("LastModified", s3::xml_time(s3::whole_seconds(object.written_us))).close();
-        after = key;
-    }
-    response.body = xml.finish();
-    co_return response;
 }
 
 }  // namespace sandstore::feed
