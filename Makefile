@@ -188,6 +188,9 @@ test-clients: build test-search-clients test-etcd-clients ## test real clients; 
 	    micromamba create -qy -p $(CURDIR)/build/vaults -c conda-forge minio-server garage=2 seaweedfs=4.18
 	@for program in minio garage weed; do \
 	    SANDSTORE_TEST_VAULT=$(CURDIR)/build/vaults/bin/$$program python3 -B tests/s3/offsite_test.py || exit; done
+	@for program in minio garage; do \
+	    SANDSTORE_TEST_VAULT=$(CURDIR)/build/vaults/bin/$$program \
+	    python3 -B tests/s3/replication_versions_test.py || exit; done
 	@[ -x build/vaults/bin/mc ] || micromamba install -qy -p $(CURDIR)/build/vaults -c conda-forge minio-client
 	@SANDSTORE_TEST_MINIO=$(CURDIR)/build/vaults/bin python3 -B tests/s3/feed_clients_test.py
 	@SANDSTORE_TEST_MINIO=$(CURDIR)/build/vaults/bin python3 -B tests/s3/minio_differential_test.py

@@ -20,7 +20,7 @@ inline constexpr uint32_t kExpectedNodesLevel = feature::kExpectedNodes;
 // These names are stored in the log.
 inline constexpr char kVoterPool[] = "voters";  // Of the root group. A draining node keeps its vote.
 inline constexpr char kMasterPool[] = "masters";
-inline constexpr char kDataPool[] = "data";  // Without metadata drives.
+inline constexpr char kDataPool[] = "data";                // Without metadata drives.
 inline constexpr char kRangePool[] = "data-and-metadata";  // With them. Only a cluster that has had one counts it.
 inline constexpr char kWitnessPool[] = "masters-and-data";
 

@@ -451,6 +451,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
         sandstore_process_test(s3_notifications s3/notifications_test.py)
         sandstore_process_test(s3_replication s3/replication_test.py)
         sandstore_process_test(s3_replication_hosts s3/replication_hosts_test.py)
+        sandstore_process_test(s3_replication_versions s3/replication_versions_test.py)
         sandstore_process_test(s3_switch s3/switch_test.py)
         sandstore_process_test(s3_offsite s3/offsite_test.py)
         sandstore_process_test(s3_model s3/model_test.py)

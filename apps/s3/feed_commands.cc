@@ -24,7 +24,8 @@ DEFINE_string(bandwidth, "", "bytes per second to send at most, such as 10MiB; 0
 DEFINE_bool(feed_delete, false, "also delete the replicas of objects that are deleted from now on");
 DEFINE_string(delete_delay, "", "how long a delete waits after all earlier changes have arrived; a new rule has 10s");
 DEFINE_string(delete_limit, "", "deletes per hour that need no confirmation; 0: derived from the size of the source");
-DEFINE_bool(overwrite_newer, false, "with add or resync: also replace what clients have written at the target, and what is newer there");
+DEFINE_bool(overwrite_newer, false,
+            "with add or resync: also replace what clients have written at the target, and what is newer there");
 DEFINE_string(keep_versions, "",
               "enable versioning on the target, and expire old versions after so many days; a new rule has 30d; 0: "
               "leave the target's settings alone");
@@ -204,7 +205,8 @@ void manage_replication(Endpoint& endpoint, const Arguments& given) {
             "rm with a NAME");
     const bool sets_delete = flag_source("delete") != "default";
     const bool has_settings = sets_delete || flag_source("bandwidth") == "command line" ||
-                              !FLAGS_delete_delay.empty() || !FLAGS_delete_limit.empty() || !FLAGS_keep_versions.empty();
+                              !FLAGS_delete_delay.empty() || !FLAGS_delete_limit.empty() ||
+                              !FLAGS_keep_versions.empty();
     if ((!takes_settings && has_settings) || (!lists && !FLAGS_feed_wait.empty()))
         throw std::invalid_argument(
             "--delete, its options, --keep-versions and --bandwidth are for add and set, and --wait is for status");
@@ -286,8 +288,8 @@ int replicate_command(int argc, char** argv) {
                          "sandstore s3 replicate add NAME SOURCE URL | status [NAME] | "
                          "diff|set|pause|resume|resync|confirm|keep|prune|rm NAME [flags]",
                      .groups = {{"Options",
-                                 {"delete=feed_delete", "delete_delay", "delete_limit", "keep_versions", "overwrite_newer", "bandwidth",
-                                  "wait=feed_wait", "json=feed_json"}},
+                                 {"delete=feed_delete", "delete_delay", "delete_limit", "keep_versions",
+                                  "overwrite_newer", "bandwidth", "wait=feed_wait", "json=feed_json"}},
                                 {"Target", {"target_access_key", "target_secret_key", "target_region", "target_ca"}}},
                      .positionals_min = 1,
                      .positionals_max = 4,

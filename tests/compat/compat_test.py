@@ -17,6 +17,7 @@ import make_held_deletes
 import make_hosts
 import make_identities
 import make_journals
+import make_lineage
 import make_mirror
 import make_mounts
 import make_outages
@@ -435,6 +436,13 @@ class StoredData(CompatTest):
         site.do("replicate", "confirm", "rule")
         site.await_feed("rule", in_sync=True)
         self.assertEqual(site.keys("replicas"), [])
+
+    def test_state_with_lineages_opens(self):
+        s3 = s3_of(start(self.cluster_from(make_lineage.NAME, make_lineage.VARIANT, 1, s3=True)))
+        for bucket in make_lineage.BUCKETS:
+            for key, lineage in make_lineage.LINEAGES.items():
+                headers = s3.ok("HEAD", f"{bucket}/{key}", x_sandstore_lineage="?").headers
+                self.assertEqual(headers["x-sandstore-lineage"].partition(".")[2], lineage)
 
     def test_state_with_part_indices_opens(self):
         part, parts = make_part_index.PART, make_part_index.PARTS

@@ -48,7 +48,7 @@ class TwoSites(S3Test):
                       x_amz_tagging="a=b%20c")
         self.a.s3.put("photos/secret", "text", **CUSTOMER_KEY)
         began = time.monotonic()
-        self.add("--bandwidth=4MiB")
+        self.add("--bandwidth=4MiB", "--keep-versions=0")
         wait_until("the large object arrives", lambda: self.b.s3.ask("HEAD", "photos/large").status == 200)
         self.assertGreater(time.monotonic() - began, 2)
         self.assertIn("SSE-C", self.a.await_feed("offsite", set_aside=1, state="failing")["failures"]["secret"])
@@ -261,7 +261,7 @@ class TwoSites(S3Test):
     def test_an_open_file_is_counted_and_keeps_its_old_replica(self):
         (top := pathlib.Path(MountTest.mount(self, self.first), "d")).mkdir()
         (top / "log").write_text("1")
-        self.add("--delete", source=":/d")
+        self.add("--delete", "--keep-versions=0", source=":/d")
         self.replicas()
         with open(top / "log", "ab", buffering=0) as file:
             file.write(b"2")

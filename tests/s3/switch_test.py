@@ -71,8 +71,10 @@ class Switch(S3Test):
 
     def test_a_replica_that_is_rewritten_with_its_metadata_is_not_equal(self):
         def write_on_b(key, body, stamp_fields, in_parts=True):
-            headers = {name: value for name, value in self.b.s3.ok("HEAD", f"large/{key}").headers.items()
-                       if name.startswith("x-amz-meta-")}
+            read = self.b.s3.ok("HEAD", f"large/{key}").headers
+            headers = {name: value for name, value in read.items() if name.startswith("x-amz-meta-")}
+            if key.endswith("0.6"):  # That release records no lineage.
+                self.b.s3.ok("DELETE", f"large/{key}", {"versionId": read["x-amz-version-id"]})
             headers[STAMP] = "-".join(headers[STAMP].split("-")[:stamp_fields])
             if in_parts:
                 upload = self.b.s3.begin_upload(f"large/{key}", [body[:8 * MIB], body[8 * MIB:]], **headers)

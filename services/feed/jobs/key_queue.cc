@@ -24,8 +24,9 @@ KeyQueue::KeyQueue(const RunningRule& running, SiteComparer& comparer, ObjectCop
       small_(running.site.router, kSmallCopies, std::bind_front(&KeyQueue::sync, this, false)),
       large_(running.site.router, kLargeCopies, std::bind_front(&KeyQueue::sync, this, true)) {
     if (spares == nullptr) return;
-    order_.emplace(running, spares->unsent(),
-                   ReplicaOrder::Queue{std::bind_front(&KeyQueue::pace_of, this), [this] { return dropped_ != 0; }, advanced_});
+    order_.emplace(
+        running, spares->unsent(),
+        ReplicaOrder::Queue{std::bind_front(&KeyQueue::pace_of, this), [this] { return dropped_ != 0; }, advanced_});
 }
 
 void KeyQueue::add(const std::string& key, const Evidence& evidence, const Receipt& receipt, uint64_t reserved) {

@@ -19,7 +19,8 @@ ObjectCopier::ObjectCopier(const RunningRule& running, SiteComparer& comparer, P
       history_(running.progress, running.site.router.wall_us()),
       guard_(running, comparer, history_),
       writer_(running, comparer, history_) {
-    SANDSTORE_CHECK(running.keeps_versions == (spares == nullptr), running.job.name, " needs either versions or spares");
+    SANDSTORE_CHECK(running.keeps_versions == (spares == nullptr), running.job.name,
+                    " needs either versions or spares");
 }
 
 // It follows the read, so that what was read is not from a restored or recovered source.
@@ -131,7 +132,8 @@ Task<bool> ObjectCopier::update(std::string key, const SourceObject& object, con
         }
     }
     if (replica && (!evidence.is_recorded || rule_.is_directory())) co_await verify_source(key);
-    SANDSTORE_CHECK(!replaces_data || running_.keeps_versions || attempt.is_preserved, "nothing keeps the data of ", key);
+    SANDSTORE_CHECK(!replaces_data || running_.keeps_versions || attempt.is_preserved, "nothing keeps the data of ",
+                    key);
     demand_expected_versioning();
     const Task<> writing =
         equal ? writer_.copy_there(key, object, replica, *equal, kept_headers) : writer_.upload(key, object, replica);

@@ -95,7 +95,8 @@ uint64_t PendingDeletes::due_us(std::string_view key, const PendingDelete& pendi
     if (!pending.ordered_us) return Deadline::kNever;
     if (is_confirmed(pending) || planted("delete-without-delay")) return 0;
     const bool is_duplicate = is_spare_key(key) && !pending.is_loss;  // Its data has arrived under another key.
-    const uint64_t delay_us = std::min(running_.rule.delete_delay_us, is_duplicate ? kDefaultDeleteDelayUs : UINT64_MAX);
+    const uint64_t delay_us =
+        std::min(running_.rule.delete_delay_us, is_duplicate ? kDefaultDeleteDelayUs : UINT64_MAX);
     return state_.is_held ? Deadline::kNever : *pending.ordered_us + delay_us;
 }
 
@@ -148,8 +149,9 @@ Task<PendingDeletes::Tally> PendingDeletes::count(Arrival arrival) {
         co_await review(page, arrival, &tally);
         page = co_await running_.site.list_page(rows_, page.rbegin()->first, kDeletesPerPage);
     }
-    SANDSTORE_CHECK(tally.overwritten <= tally.lost && tally.lost <= tally.unconfirmed && tally.unconfirmed <= tally.pending,
-                    tally.lost, " lost, ", tally.unconfirmed, " unconfirmed, ", tally.pending, " pending");
+    SANDSTORE_CHECK(
+        tally.overwritten <= tally.lost && tally.lost <= tally.unconfirmed && tally.unconfirmed <= tally.pending,
+        tally.lost, " lost, ", tally.unconfirmed, " unconfirmed, ", tally.pending, " pending");
     co_return tally;
 }
 

@@ -211,9 +211,7 @@ Task<RemoteBucket::Page> RemoteBucket::list(std::string below, std::string after
 Task<std::optional<Replica>> RemoteBucket::head(std::string key, std::string old_version_id) {
     RemoteRequest request{"HEAD", key, {}, {{s3::kChangeTimeHeader, "1"}}};
     if (!old_version_id.empty()) request.query["versionId"] = old_version_id;
-    // Below that level a node of an earlier release may have run the rule, and its replicas look like clients' writes.
-    const bool has_lineages = co_await site_.store.directories().has_level(feature::kLineage);
-    if (has_lineages) request.headers[s3::kLineageHeader] = "?";
+    if (uses_lineages_) request.headers[s3::kLineageHeader] = "?";
     ServiceResponse response = co_await call(request);
     if (response.code == s3::kNoSuchKey.http) co_return std::nullopt;
     Replica replica(std::move(key), std::move(response.headers));
@@ -365,6 +363,7 @@ Task<bool> RemoteBucket::relocate() {
 }
 
 Task<std::string> RemoteBucket::probe(bool asks_for_sent) {
+    if (!uses_lineages_) uses_lineages_ = co_await site_.store.directories().has_level(feature::kLineage);
     // The URL may be a load balancer's, which was only down for a while.
     if (!known_.detour.empty() && !has_failed_ && site_.router.now_us() >= next_return_us_) {
         next_return_us_ = site_.router.now_us() + kTargetReturnEveryUs;

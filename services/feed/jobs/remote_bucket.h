@@ -76,7 +76,7 @@ class RemoteBucket {
     Task<std::string> tags(std::string key);  // As in kTaggingHeader.
     std::string path_of(const std::optional<std::string>& key) const;
     std::string copy_source_of(const Replica& replica) const;  // For kCopySourceHeader.
-    Task<> abort_uploads(std::string key);  // As far as the service allows it.
+    Task<> abort_uploads(std::string key);                     // As far as the service allows it.
     // Checks that the bucket can be listed, and returns its kPlacesHeader (replication_rule.h).
     Task<std::string> probe(bool asks_for_sent = false);
     const KnownTarget& known() const { return known_; }
@@ -86,10 +86,13 @@ class RemoteBucket {
     // Otherwise it does so only if that URL was the address in use, as after a restore or a recovery of the target.
     void accept_successor() { accepts_successor_ = true; }
     const std::string& sent() const { return sent_; }  // See sent_objects.h.
-    uint64_t clock_us() const { return clock_us_; }  // The target's time at the last probe, in whole seconds.
+    uint64_t clock_us() const { return clock_us_; }    // The target's time at the last probe, in whole seconds.
     // Whether its settings say so, and the last write has not shown otherwise by creating no version.
     bool keeps_versions() const { return has_versioning_ && !has_written_without_version_; }
     void note_versioning(bool is_enabled);
+    // As of the last probe. Below the feature level, a node of an earlier release may run the rule too, and the target
+    // would take its replicas for clients' writes.
+    bool uses_lineages() const { return uses_lineages_; }
     bool is_full() const { return site_.router.now_us() < full_until_us_; }
     // Whether the bucket was found missing since the last call. One that is created again has no replicas.
     bool take_was_missing() { return std::exchange(was_missing_, false); }
@@ -122,6 +125,7 @@ class RemoteBucket {
     uint64_t small_free_us_ = 0;
     bool was_missing_ = false;
     bool knows_conditions_ = true;
+    bool uses_lineages_ = false;
     bool has_versioning_ = false;
     bool has_written_without_version_ = false;
     uint64_t clock_us_ = 0;

@@ -78,9 +78,9 @@ struct Replica {
     uint64_t written_us = 0;        // In whole seconds.
     bool has_verified_row = false;  // See verified_pairs.h.
     std::string equal_source_etag;  // From that row: the ETag of a source object with this data. Empty: none is known.
-    std::string equal_in_generation;  // The generation of the rule that has stored that row.
-    std::string old_version_id;       // Not empty: the object is this noncurrent version of its key.
-    pb::Lineage lineage;              // Empty unless a Sandstore cluster has recorded one.
+    std::string equal_in_generation;     // The generation of the rule that has stored that row.
+    std::string old_version_id;          // Not empty: the object is this noncurrent version of its key.
+    pb::Lineage lineage;                 // Empty unless a Sandstore cluster has recorded one.
     std::optional<pb::SiteWrite> write;  // The write that made the object, if the target is a Sandstore cluster.
 
  private:

@@ -103,6 +103,11 @@ Task<bool> ReplicaGuard::is_ancestor(const SourceObject& object, const Replica& 
         std::ranges::none_of(object.version.lineage().seen(),
                              [&replica](const pb::SiteWrite& seen) { return seen.etag() == replica.etag; }))
         co_return false;
+    // No client has written the source's object, which is a replica itself.
+    if (!object.stamp.rule.empty()) co_return false;
+    const bool was_sent = co_await has_reached_source(replica);
+    if (!was_sent) co_return false;
+    co_await running_.target.probe(true);  // A directory may have been renamed there since, which keeps files' times.
     co_return co_await has_reached_source(replica);
 }
 

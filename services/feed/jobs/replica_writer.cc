@@ -74,8 +74,8 @@ Task<RemoteRequest> ReplicaWriter::request_for(std::string key, const SourceObje
                       .inode = object.version.file().inode()};
     request.headers[kStampHeader] = stamp.text(key, object.data.size) + Stamp::etag_suffix(etag);
     if (!object.ownership.empty()) request.headers[kOwnershipHeader] = object.ownership;
-    const bool has_lineages = co_await running_.site.store.directories().has_level(feature::kLineage);
-    if (has_lineages) request.headers[s3::kLineageHeader] = lineage_of_replica(running_.rule, object);
+    if (running_.target.uses_lineages())
+        request.headers[s3::kLineageHeader] = lineage_of_replica(running_.rule, object);
     co_return request;
 }
 

@@ -104,16 +104,16 @@ struct RuleProgress {
     std::optional<RuleScan> next_scan;
     std::optional<uint64_t> scanned_us;        // The end of the last scan that was not quick.
     uint64_t verified_us = 0;                  // The start of the last finished scan.
-    std::optional<uint64_t> finished_request;  // The number of the last requested scan that has finished. Nothing: release 0.5 runs the job.
+    std::optional<uint64_t> finished_request;  // Of the last finished scan. Nothing: release 0.5 runs the job.
     ScanFindings found = {.extra_directories = {kAnyDirectory}};  // The result of the last finished scan.
 
     uint64_t proven_us = 0;  // As `verified_us`, but not set by release 0.6, which took every stamp for proof.
     // A full scan has stored the rows that ReplicaGuard::needs_record_of_equality() asks for.
     bool has_recorded_equality = false;
 
-    std::optional<uint64_t> synced_us;  // The lag counts from here.
-    uint64_t complete_us = 0;           // All changes before this time have arrived or were set aside.
-    bool has_set_aside = false;  // Some keys keep failing, and are no longer in the journal.
+    std::optional<uint64_t> synced_us;            // The lag counts from here.
+    uint64_t complete_us = 0;                     // All changes before this time have arrived or were set aside.
+    bool has_set_aside = false;                   // Some keys keep failing, and are no longer in the journal.
     bool has_changes_aside = false;               // A key that is set aside came from the journal.
     std::map<std::string, std::string> failures;  // The first keys that are set aside, with their errors.
     std::optional<std::string> places;            // As of the last probe.
@@ -128,11 +128,11 @@ struct RuleProgress {
 
 // The row delete/NAME/GENERATION-DELETES_SINCE_US/KEY. Times are by the rule's clock.
 struct PendingDelete {
-    std::string etag = {};   // Of the object that is meant.
-    std::string stamp = {};  // The header of that object.
+    std::string etag = {};      // Of the object that is meant.
+    std::string stamp = {};     // The header of that object.
     std::string moved_to = {};  // The key to which the source has renamed the file, if any.
     bool needs_confirmation = false;
-    bool is_loss = false;  // The object is a spare of content that the source has lost.
+    bool is_loss = false;                       // The object is a spare of content that the source has lost.
     std::optional<uint64_t> size = {};          // Of the object. Release 0.6 does not store it.
     std::optional<uint64_t> file_time_us = {};  // As in DataTraits.
     uint64_t inode = 0;                         // Of the source's file. 0: unknown.
@@ -145,8 +145,8 @@ struct PendingDelete {
 struct VerifiedPair {
     std::string source_etag = {};
     std::string target_etag = {};
-    std::string stamp = {};     // The header of the target's object.
-    bool proves_stamp = false;  // That header describes the source's object.
+    std::string stamp = {};       // The header of the target's object.
+    bool proves_stamp = false;    // That header describes the source's object.
     std::string generation = {};  // Of the rule that has found the objects equal. Empty: unknown.
 };
 

@@ -162,7 +162,8 @@ Task<> Replicator::take(Batch batch) {
 
 void Replicator::take_record(const pb::JournalRecord& record, const pb::JournalRecord* other_half, const Batch& batch) {
     const ReplicationRule& rule = running_.rule;
-    Evidence evidence{.may_have_changed = true, .is_recorded = !is_of_tree(record), .is_new_change = record.time_us() > started_us_};
+    Evidence evidence{
+        .may_have_changed = true, .is_recorded = !is_of_tree(record), .is_new_change = record.time_us() > started_us_};
     if (is_removal(record)) {
         // If the new name cannot be a key, the replica under the old one is all that the target has.
         const bool is_hidden = std::ranges::any_of(batch.unserved, std::bind_front(are_one_rename, std::cref(record)));

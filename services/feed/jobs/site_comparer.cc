@@ -109,7 +109,8 @@ Task<std::optional<pb::Attributes>> SiteComparer::find_moved_file(const Replica&
     const Message reply = co_await site_.router.ask_group(pb::Group::default_instance(), std::move(request));
     const pb::StatusCode code = cluster::status_of(reply).code();
     if (code == pb::STATUS_ENOENT || code == pb::STATUS_ESTALE) co_return std::nullopt;
-    if (code != pb::STATUS_OK) throw std::runtime_error("cannot look up the replica's file: " + pb::StatusCode_Name(code));
+    if (code != pb::STATUS_OK)
+        throw std::runtime_error("cannot look up the replica's file: " + pb::StatusCode_Name(code));
     const pb::Attributes& file = reply->query_result().attributes();
     if (file.links() == 0) co_return std::nullopt;
     co_return file;
@@ -169,11 +170,13 @@ Task<> SiteComparer::compare_age(const SourceObject& object, const Replica& repl
         difference->is_written_later = target_us > source_us || is_doubtful;
     }
     // Without a lineage: the source's object was rewritten with its stamp, and the target still has the original.
-    const bool source_follows =
-        object.has_seen(replica) || (difference->kind == ObjectDifference::Kind::kData && object.is_replica_of(replica));
+    const bool source_follows = object.has_seen(replica) ||
+                                (difference->kind == ObjectDifference::Kind::kData && object.is_replica_of(replica));
     const bool target_follows = replica.is_cleared() && has_seen(replica.lineage, object.write());
     if (target_follows) {
         difference->ancestor = Ancestor::kSource;
+        // Whatever differs is the client's choice, also a header that it has removed.
+        difference->loses_metadata |= difference->kind == ObjectDifference::Kind::kMetadata;
     } else if (source_follows) {
         difference->ancestor = Ancestor::kTarget;
     }

@@ -24,7 +24,7 @@ struct ObjectDifference {
     bool is_written_later = false;  // The target's object is the later one by their times, which two clocks have given.
     // By ancestry, or by the times if that is unknown. Never for a replica of this generation.
     bool is_target_newer = false;
-    bool loses_metadata = false;   // The target has another value for some of the source's metadata.
+    bool loses_metadata = false;  // The target has another value for some of the source's metadata.
     bool has_read_data = false;
     bool is_rewritten = false;  // The target's object has the stamp of this source object, but other data.
 };

@@ -155,7 +155,8 @@ std::string retention_sentence(const TargetVersioning& versioning) {
     const std::string start = "the target keeps overwritten and deleted objects as versions";
     if (!versioning.knows_expiry) return start + ", but its lifecycle rules cannot be read";
     if (versioning.expiry_days) return str_cat(start, " for ", *versioning.expiry_days, " days");
-    return start + ", without an expiry; --keep-versions=30d sets one, which also deletes the older versions that it has";
+    return start +
+           ", without an expiry; --keep-versions=30d sets one, which also deletes the older versions that it has";
 }
 
 }  // namespace
@@ -202,7 +203,8 @@ Task<TargetVersioning> read_versioning(RemoteBucket& target, std::string prefix)
         if (days && (filtered.starts_with(prefix) || prefix.starts_with(filtered)))
             found.expiry_days = std::min(found.expiry_days.value_or(UINT64_MAX), *days);
     }
-    if (found.expiry_days == 0U) found.obstacle = "a lifecycle rule of the target undoes its versioning without a delay";
+    if (found.expiry_days == 0U)
+        found.obstacle = "a lifecycle rule of the target undoes its versioning without a delay";
     co_return found;
 }
 

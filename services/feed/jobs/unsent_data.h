@@ -78,11 +78,12 @@ class UnsentData {
     uint64_t repeated_at_ = 0;                   // When a key last changed again.
     uint64_t surveyed_at_ = 0;                   // The start of the last complete survey.
     bool had_scanned_ = false;                   // Intake::has_scanned(false) at the start of the last survey.
-    bool had_scanned_gap_ = false;  // Intake::has_scanned(true) at the start of the last survey.
-    uint64_t failed_at_ = 0;  // The end of the last incomplete survey.
+    bool had_scanned_gap_ = false;               // Intake::has_scanned(true) at the start of the last survey.
+    uint64_t failed_at_ = 0;                     // The end of the last incomplete survey.
     uint64_t impatient_until_us_ = 0;
     uint64_t gaps_ = 0;
-    std::set<std::string> written_since_gap_;  // Some keys that were written after the last gap. The journal has all moves of their data.
+    std::set<std::string>
+        written_since_gap_;  // Some keys that were written after the last gap. The journal has all moves of their data.
 };
 
 }  // namespace sandstore::feed

@@ -136,7 +136,7 @@ async function add(bucket) {
     body: [
       field("Name", name),
       bucket.directory === undefined && field("Folder", folder, "Such as 2026, which copies 2026/a as a. Empty: all."),
-      field("Target", url, "An existing bucket in any S3 service. It gets versioning, and keeps old versions for 30 days."),
+      field("Target", url, "An existing bucket in any S3 service. It gets versioning, if it supports that."),
       body,
     ],
     submit: "Add",

@@ -30,7 +30,8 @@ std::string violation_after(Accident accident, TwoSites::Options options) {
 
 // The injected bug must be found at the first of the targets.
 void expect_harmless(const char* bug, const Targets& targets, Accident accident) {
-    for (size_t at = 0; at < targets.size(); ++at) EXPECT_EQ(violation_after(accident, targets[at]), "") << "target " << at;
+    for (size_t at = 0; at < targets.size(); ++at)
+        EXPECT_EQ(violation_after(accident, targets[at]), "") << "target " << at;
     if (bug == nullptr) return;
     planted_fault = bug;
     EXPECT_NE(violation_after(accident, targets[0]), "") << bug << " was not found";
@@ -123,20 +124,22 @@ TEST(SimAccidents, an_unchanged_source_replaces_no_write_whatever_the_clock_and_
 }
 
 TEST(SimAccidents, the_loser_of_a_conflict_stays_as_a_version_or_is_set_aside) {
-    expect_harmless("clocks-decide-overwrites", {kPlainTarget, kVersionedTarget, kSandstoreTarget}, [](TwoSites& sites) {
-        sites.put("b", "0");
-        sites.pass(2);
-        sites.put("a", "0");
-        sites.check(sites.await_sync("a", 8) == sites.is_versioned("b"), "the conflict ends wrongly");
-    });
+    expect_harmless("clocks-decide-overwrites", {kPlainTarget, kVersionedTarget, kSandstoreTarget},
+                    [](TwoSites& sites) {
+                        sites.put("b", "0");
+                        sites.pass(2);
+                        sites.put("a", "0");
+                        sites.check(sites.await_sync("a", 8) == sites.is_versioned("b"), "the conflict ends wrongly");
+                    });
 }
 
-TEST(SimAccidents, a_write_that_has_seen_the_original_returns_although_it_looks_older) {
+TEST(SimAccidents, a_write_that_has_seen_the_original_returns_to_a_site_without_versions) {
     expect_harmless("lineage-ignored", {kUnversionedSandstoreTarget}, [](TwoSites& sites) {
         sites.command("remove");  // Nothing else shows what has reached site b.
         for (int round = 0; round < 2; ++round) sites.put("b", "0");
         sites.command("add", "b");
-        sites.check(sites.await_sync("b", 10), "the write does not return");
+        const bool is_synced = sites.await_sync("b", 30);
+        sites.check(is_synced, "the write does not return: " + json_line(sites.command("list", "b")));
     });
 }
 

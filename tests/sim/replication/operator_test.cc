@@ -110,13 +110,14 @@ class OperatorRun {
     void have_accident(const TwoSites::Objects& objects) {
         constexpr const char* kAccidents[] = {"delete all", "empty all", "overwrite all", "move all onto one name"};
         const uint64_t kind = draw(std::size(kAccidents));
-        ++names_;
+        const std::string& first = objects.begin()->first;
+        const std::string archive = str_cat(first.substr(0, first.find('/')), "/archive", ++names_);
         log(kAccidents[kind]);
         for (const auto& [key, object] : objects) {
             if (kind == 0) sites_.remove("a", key);
             if (kind == 1) sites_.make_empty(key);
             if (kind == 2) sites_.put("a", key);
-            if (kind == 3) sites_.rename(key, str_cat("archive", names_));
+            if (kind == 3) sites_.rename(key, archive);
         }
     }
 

@@ -127,7 +127,8 @@ Task<> TwoSites::store(std::string site, std::string key, std::optional<Object> 
         step.mutable_origin()->set_cause(object->cause);
         version.set_size(object->content.size());
         version.set_etag(s3::Hash().add(object->content).finish());
-        if (object->lineage.has_origin()) *step.mutable_origin()->mutable_lineage() = std::exchange(object->lineage, {});
+        if (object->lineage.has_origin())
+            *step.mutable_origin()->mutable_lineage() = std::exchange(object->lineage, {});
         if (object->part_bytes != 0) {
             s3::Hash whole;
             for (size_t at = 0; at < object->content.size(); at += object->part_bytes) {

@@ -46,11 +46,11 @@ class TwoSites {
         uint64_t renamed_us = 0;  // Of a file. That raises its change time.
         std::string row = {};     // In a backup.
         pb::ChangeOrigin::Cause cause = pb::ChangeOrigin::REQUEST;
-        size_t part_bytes = 0;      // Not 0: it was uploaded in parts, so its ETag is no MD5.
-        std::string etag = {};      // With quotes, as the model serves it.
+        size_t part_bytes = 0;  // Not 0: it was uploaded in parts, so its ETag is no MD5.
+        std::string etag = {};  // With quotes, as the model serves it.
         std::string version_id = "null";
-        pb::Lineage lineage = {};   // That a rule's request has sent, until it is stored.
-        uint64_t written_at = 0;    // When a user wrote it at its site, by the count of contents. 0: a rule did.
+        pb::Lineage lineage = {};  // That a rule's request has sent, until it is stored.
+        uint64_t written_at = 0;   // When a user wrote it at its site, by the count of contents. 0: a rule did.
     };
     using Objects = std::map<std::string, Object>;
 
@@ -61,9 +61,9 @@ class TwoSites {
     void put(const std::string& site, const std::string& key);
     // Writes new content, if possible of the same size, with the metadata that the object has.
     void rewrite(const std::string& site, const std::string& key, bool is_multipart);
-    void make_empty(const std::string& key);                  // At site a.
-    void touch(const std::string& key, int64_t offset_s);     // Sets a file's time, relative to now.
-    void restore_version(const std::string& key);             // At site b: copies the last old version, if any.
+    void make_empty(const std::string& key);               // At site a.
+    void touch(const std::string& key, int64_t offset_s);  // Sets a file's time, relative to now.
+    void restore_version(const std::string& key);          // At site b: copies the last old version, if any.
     void remove(const std::string& site, const std::string& key);
     void rename(const std::string& from, const std::string& to);  // At site a. Prefixes end with a slash.
     void copy(const std::string& from, const std::string& to);    // To a new key. A file gets no MD5, as in a mount.
@@ -76,7 +76,7 @@ class TwoSites {
 
     // --- Faults and time
     void crash_a_node();
-    void age_last_scan();  // Of the rule "a", so that the periodic one is due.
+    void age_last_scan();                // Of the rule "a", so that the periodic one is due.
     void shift_clock(int64_t offset_s);  // Of site b, as its S3 service shows it.
     void suspend_versioning();           // At site b.
     void pass(uint64_t seconds) { cluster_.runtime().run_for(seconds * 1'000'000); }
@@ -158,8 +158,8 @@ class TwoSites {
     std::map<std::string, s3::BucketPointer> buckets_;
     std::map<std::string, Objects> sites_;
     std::map<std::string, Settings> settings_;
-    std::map<SiteKey, std::vector<Object>> old_versions_;  // The newest first.
-    std::map<SiteKey, std::set<std::string>> protected_;   // The contents that a key has had under versioning.
+    std::map<SiteKey, std::vector<Object>> old_versions_;         // The newest first.
+    std::map<SiteKey, std::set<std::string>> protected_;          // The contents that a key has had under versioning.
     std::map<SiteKey, std::map<std::string, uint64_t>> arrived_;  // When a key last got each content, as `placed_`.
     std::map<std::string, Upload> uploads_;
     std::set<std::string> touched_;  // Contents whose files have had a wrong time.

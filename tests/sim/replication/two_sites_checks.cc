@@ -25,7 +25,8 @@ void TwoSites::check_overwrite(const std::string& site, const std::string& key, 
         check(!is_conflict || is_versioned(site), "the loser of a conflict is destroyed: " + key);
         if (is_conflict && has_shifted_clock_) return;  // The clocks choose the winner.
     }
-    if (old.content.empty() || next.content.empty() || touched_.contains(next.content) || touched_.contains(old.content))
+    if (old.content.empty() || next.content.empty() || touched_.contains(next.content) ||
+        touched_.contains(old.content))
         return;
     const uint64_t number = std::stoul(old.content);
     const bool was_moved_over_it = placed_.at({key, next.content}).back() > placed_.at({key, old.content}).front();

@@ -71,7 +71,8 @@ Task<ServiceResponse> TwoSites::serve(const OutsideCall& call) {
     const Mutex::Lock held = co_await writing_.lock(Deadline(store_->router()));
     std::string_view rest = std::string_view(call.request.url).substr(kModelUrl.size());
     std::string_view path = s3::take_until(&rest, "?");
-    ModelRequest request{call.request.method, std::string(s3::take_until(&path, "/")), "", {}, call.request.headers, call.body};
+    ModelRequest request{
+        call.request.method, std::string(s3::take_until(&path, "/")), "", {}, call.request.headers, call.body};
     request.key = s3::url_decode(path);
     for (std::string_view value : s3::list_in(rest, "&")) {
         const std::string name(s3::take_until(&value, "="));
@@ -151,7 +152,8 @@ Task<ServiceResponse> TwoSites::commit(ModelRequest request, std::optional<Objec
         if (old == nullptr && sites_[site].size() >= link.objects_max) co_return ServiceResponse{.code = 507};
         if (is_spare_key(key)) ++spares;
         std::erase_if(next->headers, [](const auto& header) { return !is_stored_header(header.first); });
-        if (options_.has_lineage) next->lineage = s3::requested_lineage("PutObject", request.headers[s3::kLineageHeader]);
+        if (options_.has_lineage)
+            next->lineage = s3::requested_lineage("PutObject", request.headers[s3::kLineageHeader]);
         if (request.method == "PUT" && request.headers["x-amz-copy-source"].empty()) {
             check(old == nullptr || old->content != next->content, "equal data is sent again: " + key);
             ++uploads;
