@@ -215,6 +215,7 @@ Task<std::optional<Replica>> RemoteBucket::head(std::string key, std::string old
     ServiceResponse response = co_await call(request);
     if (response.code == s3::kNoSuchKey.http) co_return std::nullopt;
     Replica replica(std::move(key), std::move(response.headers));
+    replica.read_us = site_.router.wall_us();
     replica.old_version_id = std::move(old_version_id);
     co_return replica;
 }

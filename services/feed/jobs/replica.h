@@ -76,6 +76,7 @@ struct Replica {
     DataTraits data;
     Stamp stamp;
     uint64_t written_us = 0;        // In whole seconds.
+    uint64_t read_us = 0;           // When the response came, by the source's wall clock.
     bool has_verified_row = false;  // See verified_pairs.h.
     std::string equal_source_etag;  // From that row: the ETag of a source object with this data. Empty: none is known.
     std::string equal_in_generation;     // The generation of the rule that has stored that row.

@@ -14,6 +14,11 @@
 #include "services/s3/protocol/words.h"
 
 namespace sandstore::feed {
+namespace {
+
+constexpr uint64_t kClockDriftMaxUs = 10'000'000;  // Between a target's nodes, and between the sites during a scan.
+
+}  // namespace
 
 ReplicaGuard::ReplicaGuard(const RunningRule& running, SiteComparer& comparer, const RuleHistory& history)
     : running_(running),
@@ -43,12 +48,18 @@ bool ReplicaGuard::is_ahead_of_source(const SourceObject& object, const Replica&
     return is_unexplained && is_of_this_generation(replica) && replica.stamp.changed_us > object.changed_us();
 }
 
-// --overwrite-newer covers what the target had when the command ran, by the target's own clock. It ends with the first
-// scan, because that clock may be set back, and a later write would then look covered.
+// --overwrite-newer covers what the target had when the command ran, by the target's own clock. A later write would
+// look covered if that clock was set back since, so the flag then lapses, and also when the first scan ends.
 bool ReplicaGuard::is_released_by_operator(const Replica& replica) const {
+    const uint64_t until_us = rule_.overwrites_until_us;
+    if (until_us == 0) return false;
+    const uint64_t expected_us = until_us + replica.read_us - std::min(replica.read_us, rule_.since_us);
+    const uint64_t target_now_us = s3::parse_http_time(replica.header("date")).value_or(expected_us);
+    const bool has_lapsed = !is_first_scan() || target_now_us + kClockDriftMaxUs < expected_us;
+    if (has_lapsed && !planted("overwrite-newer-lasts")) return false;
     const uint64_t written_us = s3::whole_number(replica.header(s3::kChangeTimeHeader)).value_or(replica.written_us);
-    return rule_.overwrites_until_us != 0 && s3::whole_seconds(written_us) <= rule_.overwrites_until_us &&
-           (is_first_scan() || planted("overwrite-newer-lasts"));
+    const bool is_from_before_a_correction = written_us > target_now_us + kClockDriftMaxUs;
+    return s3::whole_seconds(written_us) <= until_us || is_from_before_a_correction;
 }
 
 // A scan has found this replica of an earlier generation equal, so it holds nothing that a restored source has lost,

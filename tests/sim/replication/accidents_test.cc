@@ -164,6 +164,16 @@ TEST(SimAccidents, overwrite_newer_covers_no_later_write_after_the_clock_is_set_
     });
 }
 
+TEST(SimAccidents, overwrite_newer_covers_a_write_from_before_the_clock_was_corrected) {
+    expect_harmless(nullptr, {kPlainTarget}, [](TwoSites& sites) {
+        sites.shift_clock(600);
+        sites.put("b", "0");
+        sites.shift_clock(0);
+        sites.command("resync", "a", R"({"overwrite_newer": true})");
+        sites.check(sites.await_sync("a", 30), "the object's time defeats the flag");
+    });
+}
+
 TEST(SimAccidents, an_object_that_was_equal_from_the_start_follows_its_source) {
     for (const bool has_versions : {false, true}) {
         TwoSites sites(1, {.has_versions = has_versions});

@@ -126,7 +126,10 @@ class OperatorRun {
         if (kind == 5) {
             const int64_t offset_s = (static_cast<int64_t>(draw(3)) - 1) * kWrongTimeS;
             log("clock ", offset_s);
-            return sites_.shift_clock(offset_s);
+            sites_.shift_clock(offset_s);
+            if (draw(2) == 0) return;
+            for (int count = 0; count < 3; ++count) use("b");
+            return await_sync("a");
         }
         if (kind == 6) return use("b");
         log(kind == 0 ? "crash" : kind == 1 ? "link" : "pass");

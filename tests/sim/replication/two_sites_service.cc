@@ -117,6 +117,7 @@ Task<ServiceResponse> TwoSites::head(const ModelRequest& request, Object* object
     if (!settings_[request.site].versioning.empty()) response.headers[kVersionIdHeader] = object->version_id;
     response.headers["content-length"] = str_cat(object->content.size());
     response.headers[s3::kChangeTimeHeader] = str_cat(std::max(object->written_us, object->renamed_us));
+    response.headers["date"] = http_date(clock_of(request.site, store_->router().wall_us()));
     response.headers["last-modified"] = http_date(object->written_us);
     co_return response;
 }
