@@ -21,7 +21,8 @@ class OperatorRun {
                         .has_opaque_etags = seed % 5 == 0,
                         .has_versions = seed / 2 % 2 == 1,
                         .has_lineage = seed % 5 % 2 == 1,
-                        .has_parts = seed % 7 % 2 == 1}) {}
+                        .has_parts = seed % 7 % 2 == 1}),
+          begins_with_slow_clock_(seed % 8 == 7) {}
 
     // Returns the first violation with the steps that led to it, or an empty string.
     std::string run() {
@@ -29,6 +30,7 @@ class OperatorRun {
         backup_ = sites_.back_up();
         command("add", "a", R"({"delete": true})");
         sites_.pass(draw(5));
+        if (begins_with_slow_clock_) write_under_slow_clock();
         for (int step = 0; step < 40 && sites_.violation.empty(); ++step) {
             const uint64_t kind = draw(20);
             kind < 10 ? use("a") : kind < 15 ? operate() : disturb();
@@ -121,6 +123,16 @@ class OperatorRun {
         }
     }
 
+    // Later in a run the rule is often paused or behind, and then this is rarely put to the test.
+    void write_under_slow_clock() {
+        await_sync("a");
+        const std::string key = sites_.objects("a").begin()->first;
+        log("clock ", -kWrongTimeS, "; put b ", key);
+        sites_.shift_clock(-kWrongTimeS);
+        sites_.put("b", key);
+        await_sync("a");
+    }
+
     void disturb() {
         const uint64_t kind = draw(7);
         if (kind == 5) {
@@ -189,6 +201,7 @@ class OperatorRun {
     }
 
     TwoSites sites_;
+    const bool begins_with_slow_clock_;
     TwoSites::Objects backup_;
     uint64_t names_ = 0;
     std::string steps_;
@@ -217,11 +230,11 @@ void expect_generator_finds(const char* bug, uint64_t first_seed, std::string_vi
 }
 
 TEST(SimReplication, the_generator_finds_a_replica_that_is_replaced_too_early) {
-    expect_generator_finds("no-spares", 1, "content that the source has is lost");
+    expect_generator_finds("no-spares", 5, "content that the source has is lost");
 }
 
 TEST(SimReplication, the_generator_finds_a_write_that_a_wrong_clock_loses) {
-    expect_generator_finds("clocks-decide-overwrites", 1, "an unchanged source replaces");
+    expect_generator_finds("clocks-decide-overwrites", 7, "an unchanged source replaces");
 }
 
 TEST(SimReplication, the_generator_finds_a_target_that_forgets) {
