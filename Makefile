@@ -190,6 +190,9 @@ test-clients: build test-search-clients test-etcd-clients ## test real clients; 
 	    SANDSTORE_TEST_VAULT=$(CURDIR)/build/vaults/bin/$$program python3 -B tests/s3/offsite_test.py || exit; done
 	@for program in minio garage; do \
 	    SANDSTORE_TEST_VAULT=$(CURDIR)/build/vaults/bin/$$program python3 -B tests/s3/rewind_test.py || exit; done
+	@for program in minio garage; do \
+	    SANDSTORE_TEST_VAULT=$(CURDIR)/build/vaults/bin/$$program \
+	    python3 -B tests/s3/replication_versions_test.py || exit; done
 	@[ -x build/vaults/bin/mc ] || micromamba install -qy -p $(CURDIR)/build/vaults -c conda-forge minio-client
 	@SANDSTORE_TEST_MINIO=$(CURDIR)/build/vaults/bin python3 -B tests/s3/feed_clients_test.py
 	@SANDSTORE_TEST_MINIO=$(CURDIR)/build/vaults/bin python3 -B tests/s3/minio_differential_test.py

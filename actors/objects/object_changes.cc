@@ -1,6 +1,7 @@
 // One step of one key. Each looks at all that could refuse it first, and then changes rows.
 #include <algorithm>
 
+#include "actors/objects/lineage.h"
 #include "actors/objects/object_quota.h"
 #include "actors/objects/object_rows.h"
 #include "actors/objects/part_index.h"
@@ -9,6 +10,7 @@
 #include "runtime/check.h"
 #include "runtime/features/imports.h"
 #include "runtime/features/objects.h"
+#include "runtime/features/replication.h"
 #include "runtime/planted.h"
 
 namespace sandstore {
@@ -238,6 +240,8 @@ class Step {
         object.set_modified_us(request_.has_import() ? request_.import().modified_us() : when_.time_us);
         object.clear_imported();
         if (request_.has_import()) *object.mutable_imported() = request_.import().version();
+        if (when_.level >= feature::kLineage)
+            set_lineage(request_.origin(), current ? &current->object : nullptr, &object);
         const std::optional<Found> null = replaced();
         if (null) destroy(*null);
         if (current && !(null && null->row == home_)) demote(std::move(*current), object.modified_us());
