@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "actors/cluster/member_record.h"
+#include "net/address.h"
 #include "runtime/check.h"
 #include "runtime/text.h"
 

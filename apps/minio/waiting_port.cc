@@ -10,6 +10,7 @@
 #include "apps/gateways/drive_membership.h"
 #include "net/http/http_words.h"
 #include "runtime/text.h"
+#include "services/policy/request_context.h"
 #include "services/s3/protocol/xml.h"
 
 namespace sandstore {
