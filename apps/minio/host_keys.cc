@@ -146,7 +146,8 @@ HostKeys KeyDirectory::read(int patience_ms) const {
 }
 
 bool KeyDirectory::adopt(const HostKeys& keys) const {
-    create_private_directory(path_);  // A cleaner of temporary files may have removed it.
+    // A cleaner of temporary files may have removed it.
+    if (const std::error_code error = create_private_directory(path_)) throw std::system_error(error, path_);
     struct stat facts {};
     if (::lstat(path_.c_str(), &facts) != 0 || !S_ISDIR(facts.st_mode) || facts.st_uid != ::geteuid())
         throw std::runtime_error(str_cat(path_, " no longer belongs to this user"));

@@ -156,7 +156,7 @@ void remember_mount(const std::string& directory) {
         // A note on the drive itself would be missing exactly when it is needed.
         if (!place.mount_point.empty() && present_place(resolved_directory(notes)).mount_point == place.mount_point)
             continue;
-        create_private_directory(notes);
+        if (create_private_directory(notes)) continue;
         if (is_own_note_directory(notes) && write_file_durably(notes + note_name(path), place.inner_path) == 0) return;
     }
 }
