@@ -110,7 +110,7 @@ Task<bool> KeyQueue::must_stay(const Replica& replica, uint64_t place, bool is_c
 // --- One key
 
 Task<> KeyQueue::sync(bool is_large, std::string key) {
-    const auto counted = running_.count_task();
+    [[maybe_unused]] const auto counted = running_.count_task();
     const ScopeExit notify([this] { advanced_.notify_all(); });
     if (!wanted_.contains(key)) co_return;
     if (!is_large && large_.contains(key)) co_return large_.add(key);

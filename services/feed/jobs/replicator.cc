@@ -102,7 +102,7 @@ void Replicator::note_news() {
 }
 
 Task<> Replicator::repeat(Task<> (Replicator::*round)(), std::string* error) {
-    const auto counted = running_.count_task();
+    [[maybe_unused]] const auto counted = running_.count_task();
     while (true) {
         try {
             co_await (this->*round)();
@@ -129,7 +129,7 @@ bool Replicator::has_queued(const pb::JournalPage& end) const {
 }
 
 Task<> Replicator::take(Batch batch) {
-    const auto counted = running_.count_task();
+    [[maybe_unused]] const auto counted = running_.count_task();
     if (batch.is_rewound) keys_.stop();
     if (has_lost_source()) throw std::runtime_error("the source was restored or recovered");
     const bool changes_omitted = progress_.found.omitted == 0 ? !batch.unserved.empty()

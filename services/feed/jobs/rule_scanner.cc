@@ -75,7 +75,7 @@ bool RuleScanner::has_listed(bool only_after_gap) const {
 }
 
 Task<> RuleScanner::keep_scanning() {
-    const auto counted = running_.count_task();
+    [[maybe_unused]] const auto counted = running_.count_task();
     cluster::Router& router = running_.site.router;
     co_await router.sleep(0);  // The owner makes its first requests.
     while (true) {

@@ -94,7 +94,7 @@ TEST(SimAccidents, a_versioned_target_keeps_everything_without_spares) {
             key % 2 == 0 ? sites.make_empty(str_cat(key)) : sites.put("a", str_cat(key));
         sites.command("resume");
         sites.check(sites.await_sync("a", 30) && sites.spares == 0, "the changes do not simply arrive");
-        sites.check(sites.command("list")[0]["notice"] == "", "the rule warns");
+        sites.check(sites.command("list")[0]["notice"].asString().empty(), "the rule warns");
     });
 }
 
@@ -105,7 +105,8 @@ TEST(SimAccidents, spares_return_with_the_first_write_that_creates_no_version) {
         sites.pass(4);
         sites.make_empty("0");
         sites.pass(4);
-        sites.check(sites.spares == 1 && sites.command("list")[0]["notice"] != "", "the rule still relies on versions");
+        sites.check(sites.spares == 1 && !sites.command("list")[0]["notice"].asString().empty(),
+                    "the rule still relies on versions");
     });
 }
 

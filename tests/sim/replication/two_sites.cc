@@ -353,7 +353,7 @@ Json::Value TwoSites::command(const std::string& action, const std::string& rule
             worlds_.finish(nodes_.at(dice.below(2) == 0 ? "node-2" : "node-3").feeds.administer(request));
         if (request.get("delete", {}) == false) is_deleting_ = false;
         const std::string target = other_site(rule);
-        if (action == "add" && response["notes"].size() != 0)
+        if (action == "add" && response.isMember("notes"))
             check(is_versioned(target) != response.isMember("notice") || link.fault_percent != 0,
                   "the operator is told wrongly: " + json_line(response));
         return response;
