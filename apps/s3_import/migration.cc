@@ -162,7 +162,7 @@ Migration::Totals Migration::run_passes(int number, const std::vector<Bucket*>& 
     in_parallel(buckets.size(), options_.threads, [&](size_t i) {
         read_settings(buckets[i]);
         buckets[i]->target.begin_run(buckets[i]->settings.parsed.dialect() == pb::DIALECT_MINIO);
-        apply_settings_for_copy(buckets[i]->settings, buckets[i]->target.place());
+        apply_settings_for_copy(buckets[i]->settings, buckets[i]->target);
     });
     Totals totals;
     std::string failed;

@@ -13,6 +13,7 @@
 #include "services/objects/errors.h"
 #include "services/objects/lifecycle.h"
 #include "services/s3/protocol/dialect_names.h"
+#include "services/s3/protocol/imports.h"
 #include "services/s3/protocol/settings.h"
 #include "services/s3/protocol/words.h"
 
@@ -179,12 +180,13 @@ class SettingsPlanner {
 };
 
 // An empty document removes the setting.
-void store_setting(const s3::Place& target, const std::string& subresource, std::string document) {
+void store_setting(const s3::Place& target, const std::string& subresource, std::string document,
+                   const Fields& headers = {}) {
     if (s3::read_bucket_setting(target, subresource) == document) return;
     if (document.empty() && subresource == "notification")
         document = s3::XmlWriter("NotificationConfiguration").finish();
     try {
-        target.call({document.empty() ? "DELETE" : "PUT", {{subresource, ""}}, {}, document});
+        target.call({document.empty() ? "DELETE" : "PUT", {{subresource, ""}}, headers, document});
     } catch (const s3::Refused& refused) {
         throw std::runtime_error(str_cat("cannot set ", subresource, " on ", target.bucket, ": ", refused.what()));
     }
@@ -215,11 +217,13 @@ SettingsPlan plan_settings(const SourceBucket& source, const TargetCluster& clus
     return SettingsPlanner(source, cluster).run();
 }
 
-void apply_settings_for_copy(const SettingsPlan& plan, const s3::Place& target) {
+void apply_settings_for_copy(const SettingsPlan& plan, const TargetBucket& bucket) {
+    const s3::Place& target = bucket.place();
     for (const char* subresource : {"policy", "publicAccessBlock"}) store_setting(target, subresource, "");
     store_quota(target, 0);
     for (const char* subresource : {"versioning", "object-lock"})
-        store_setting(target, subresource, planned_document(plan, subresource));
+        store_setting(target, subresource, planned_document(plan, subresource),
+                      {{s3::kImportHeader, bucket.step_header()}});
 }
 
 // The policy can deny the requests that would follow it. Only the block of public policies must come after it.

@@ -28,7 +28,7 @@ struct SettingsPlan {
 SettingsPlan plan_settings(const SourceBucket& source, const TargetCluster& cluster);
 
 // Gives the bucket what the copy needs, and takes away what an interrupted switch may have left and could obstruct it.
-void apply_settings_for_copy(const SettingsPlan& plan, const s3::Place& target);
+void apply_settings_for_copy(const SettingsPlan& plan, const TargetBucket& bucket);
 void apply_all_settings(const SettingsPlan& plan, const s3::Place& target);
 
 }  // namespace sandstore::s3_import

@@ -201,6 +201,7 @@ Task<> put_bucket_setting(Call& call) {
     const bool varies = call.request.header(kTransitionMinimumHeader) == kTransitionMinimumVaries;
     const auto edit = [&](pb::Bucket* bucket) {
         check_stored_setting(call.request, *bucket);
+        check_imported_setting(call, *bucket);
         put_setting(name, document, bucket);
         check_directory_settings(*bucket);
         if (name == "policy") call.bind_policy_users(bucket);

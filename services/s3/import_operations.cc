@@ -20,7 +20,7 @@ constexpr size_t kFingerprintBytesMax = 64;
 constexpr uint64_t kImportedTimeMaxUs = 253'402'300'799 * kSecondUs;  // The end of the year 9999.
 constexpr std::string_view kImportingOperations =
     "CreateBucket ListObjectVersions PutObject DeleteObject CreateMultipartUpload CompleteMultipartUpload "
-    "PutObjectTagging PutObjectRetention PutObjectLegalHold";
+    "PutObjectTagging PutObjectRetention PutObjectLegalHold PutBucketVersioning PutObjectLockConfiguration";
 
 // No bucket policy can grant this.
 bool is_import_administrator(Call& call) {
@@ -107,6 +107,19 @@ void check_import_header(Call& call) {
     // The store checks the state again. A bucket can never gain `import`, so this check needs no fresh settings.
     if (call.bucket && !call.bucket->settings.has_import())
         fail(kImportRefused, str_cat("The bucket ", call.request.bucket, " was not created for an import."));
+}
+
+void check_imported_setting(const Call& call, const pb::Bucket& bucket) {
+    const std::string_view name = call.request.subresource();
+    if (!is_among("versioning object-lock", name)) return;
+    if (is_import(call)) {
+        pb::ChangeObject step;
+        step.mutable_import()->set_run(import_fields_of(call)["run"]);
+        if (!admits_step(bucket, step)) refuse_step(bucket, step);
+    } else if (is_closed(bucket)) {
+        fail(kImportRefused, str_cat("The bucket ", bucket.name(), " is being imported, and gets its ", name,
+                                     " setting from the source until `sandstore migrate --switch` opens it."));
+    }
 }
 
 Task<> describe_import(Call& call, pb::Bucket* created) {

@@ -15,6 +15,9 @@ Task<> delete_import(Call& call);
 void demand_admitted(Call& call, const Bucket& bucket);
 // Refuses kImportHeader from others than administrators, and on operations that would ignore it.
 void check_import_header(Call& call);
+// Versioning and object lock cannot be undone, so only the current run may set them on a closed bucket. Call it inside
+// the compare-and-swap on the bucket's row.
+void check_imported_setting(const Call& call, const pb::Bucket& bucket);
 
 // These do nothing unless the request has kImportHeader.
 Task<> describe_import(Call& call, pb::Bucket* created);

@@ -136,6 +136,20 @@ class Command(ImportTest):
         self.assertEqual(new.s3.keys("mixed") + new.s3.keys("plain"), [])
         self.assertEqual([each["Kind"] for each in versions_of(new.s3, "mixed")], ["DeleteMarker", "Version"])
 
+    def test_a_closed_bucket_takes_versioning_and_object_lock_only_from_its_source(self) -> None:
+        old, new = self.server(), self.server()
+        for bucket in "mixed", "plain":
+            old.s3.put(bucket)
+        old.s3.versioning("mixed")
+        self.migrate(old, new)
+        self.expect("409 InvalidBucketState", new.s3.versioning("plain"))
+        lock = xml(ObjectLockConfiguration={"ObjectLockEnabled": "Enabled"})
+        for headers in {}, {HEADER: "run=" + "0" * 32}:
+            self.expect("409 InvalidBucketState",
+                        new.s3.ask("PUT", "mixed", "object-lock", lock, content_md5=md5_of(lock.encode()), **headers))
+        self.assertIn(": 0 differences", self.migrate(old, new, "--switch", ACCEPT))
+        self.expect("200", new.s3.versioning("plain"))
+
     def test_another_server_at_the_address_removes_nothing(self) -> None:
         old, new, other = self.server(), self.server(), self.server()
         for site in old, other:
