@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <vector>
 
 #include "runtime/json/strict_json.h"
 #include "services/objects/errors.h"
@@ -28,9 +29,13 @@ std::string read_bucket_setting(const Place& bucket, const std::string& subresou
 }
 
 bool grants_to_others(const Element& acl) {
-    return std::ranges::any_of(acl["AccessControlList"].children, [&acl](const Element& grant) {
+    const std::vector<Element>& grants = acl["AccessControlList"].children;
+    if (grants.empty()) return false;
+    // Garage names no owner, and grants only to the key that asks.
+    const std::string& owner = acl["Owner"]["ID"] ? acl["Owner"]["ID"].text : grants.front()["Grantee"]["ID"].text;
+    return std::ranges::any_of(grants, [&owner](const Element& grant) {
         const Element& grantee = grant["Grantee"];
-        return grantee["URI"] || grantee["EmailAddress"] || grantee["ID"].text != acl["Owner"]["ID"].text;
+        return grantee["URI"] || grantee["EmailAddress"] || grantee["ID"].text != owner;
     });
 }
 

@@ -36,6 +36,8 @@ std::vector<Part> parts_in_attributes(const SourceBucket& source, const std::str
                                       uint64_t count) {
     std::vector<Part> parts;
     s3::Ask ask{"GET", {{"attributes", ""}}, {{"x-amz-object-attributes", "ObjectParts"}}};
+    // Garage ignores the query, and would send the whole object.
+    if (!source.is_minio()) ask.headers["range"] = "bytes=0-0";
     try {
         for (size_t before = SIZE_MAX; parts.size() != before && parts.size() < count;) {
             before = parts.size();
@@ -48,7 +50,7 @@ std::vector<Part> parts_in_attributes(const SourceBucket& source, const std::str
         }
     } catch (const s3::Refused& refused) {
         if (!is_unsupported(refused)) throw;
-    } catch (const s3::Error&) {  // The server has ignored the query, and sent the object.
+    } catch (const s3::Error&) {  // The server has ignored the query, and sent a byte of the object.
     }
     return parts.size() == count ? parts : std::vector<Part>();
 }

@@ -4,7 +4,9 @@
 #include <cstddef>
 #include <functional>
 #include <map>
+#include <mutex>
 #include <optional>
+#include <set>
 #include <stdexcept>
 #include <string>
 
@@ -63,6 +65,9 @@ class SourceBucket {
     const bool is_minio_;
     bool has_versions_ = false;
     bool has_locks_ = false;
+    mutable std::mutex mutex_;
+    mutable std::set<std::string>
+        unimplemented_;  // Subresources of objects, since set_features(). Guarded by `mutex_`.
 };
 
 Encryption encryption_in(const Fields& headers);

@@ -11,6 +11,7 @@ import zlib
 from collections.abc import Iterator
 from typing import Any
 
+from altered_source import AlteredSource
 from s3_kit import KEY, MIB, S3, SECRET, Answer, S3Test, b64, xml
 
 # isort: split
@@ -164,6 +165,11 @@ class ImportTest(S3Test):
         self.addCleanup(process.kill)
         return Site(process, port, folder / "data", servers)
 
+    def altered(self, site: Site) -> AlteredSource:
+        source = AlteredSource(site.port)
+        self.addCleanup(source.close)
+        return source
+
     def environment(self, site: Site, **more: str) -> dict[str, str]:
         return clean_environment(**{"AWS_ENDPOINT_URL": site.url, "AWS_ACCESS_KEY_ID": KEY,
                                     "AWS_SECRET_ACCESS_KEY": SECRET, "AWS_EC2_METADATA_DISABLED": "true", **more})
@@ -175,7 +181,7 @@ class ImportTest(S3Test):
         self.assertEqual(done.returncode, status, done.stdout + done.stderr)
         return done.stdout + done.stderr
 
-    def migrate(self, old: Site, new: Site, *flags: str, status: int = 0) -> str:
+    def migrate(self, old: Site | AlteredSource, new: Site, *flags: str, status: int = 0) -> str:
         return self.command(new, SANDSTORE, "migrate", f"--from-server={old.url}", *flags, status=status)
 
     def assert_same(self, old: Site, new: Site, *buckets: str) -> None:

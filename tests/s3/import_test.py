@@ -150,6 +150,19 @@ class Command(ImportTest):
         self.assertIn(": 0 differences", self.migrate(old, new, "--switch", ACCEPT))
         self.expect("200", new.s3.versioning("plain"))
 
+    def test_a_source_like_garage_is_read_once_and_reports_no_false_loss(self) -> None:
+        old, new = self.server(), self.server()
+        old.s3.put("plain")
+        put_parts(old.s3, "plain/parts")
+        for number in range(9):
+            put(old.s3, f"plain/{number}", b"")
+        source = self.altered(old)
+        self.assertIn("needs --accept=users.", self.migrate(source, new, "--parallel=1"))
+        self.assertEqual(sum(source.object_bytes), sum(map(len, PARTS)) + 1)
+        self.assertEqual([source.refused[name] for name in ("tagging", "acl")], [3, 3])  # The plan, and two passes.
+        self.assertIn(": 0 differences.", self.migrate(source, new, "--switch", ACCEPT).replace(
+            ", and 1 accepted ones", ""))
+
     def test_another_server_at_the_address_removes_nothing(self) -> None:
         old, new, other = self.server(), self.server(), self.server()
         for site in old, other:
