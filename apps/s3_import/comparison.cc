@@ -349,7 +349,7 @@ class BucketComparison {
         std::map<std::string_view, const Listed*> copies;
         for (const Listed& copy : key.target) copies[copy.id] = &copy;
         std::vector<std::string_view> order;  // Of the versions that both have.
-        bool has_expired = false;
+        bool has_expired = false, have_all_expired = false;
         for (size_t i = 0; i < key.source.size(); ++i) {
             const Listed& version = key.source[i];
             const std::string where = place_of(key.name, version.id);
@@ -357,7 +357,12 @@ class BucketComparison {
             const Listed* copy = match.empty() ? nullptr : match.mapped();
             if (copy != nullptr) order.push_back(version.id);
             const Observed wanted = version.is_marker ? Observed() : observe(terms_.source, key.name, version.id);
-            const bool is_due = terms_.is_open && (i == 0 || copy == nullptr) && is_expiring(key, i, wanted);
+            bool is_due = false;
+            if (terms_.is_open && (i == 0 || copy == nullptr) && !terms_.settings.parsed.lifecycle().empty()) {
+                const pb::ObjectVersion object = lifecycle_view(key, i, wanted);
+                if (i == 0) have_all_expired = terms_.settings.expires_all_versions(key.name, object);
+                is_due = have_all_expired || terms_.settings.expires(key.name, object, i == 0 ? 0 : i - 1);
+            }
             has_expired = has_expired || (is_due && i == 0);
             if (wanted.status == s3::kInvalidRequest.http && (copy == nullptr || copy->is_marker)) {
                 found_.add(where, "has a customer-provided key", {Loss::kCustomerKeys});
@@ -383,8 +388,8 @@ class BucketComparison {
         if (order != copied_order) found_.add(place_of(key.name), "has its versions in another order");
     }
 
-    bool is_expiring(const Key& key, size_t position, const Observed& seen) const {
-        if (terms_.settings.parsed.lifecycle().empty()) return false;
+    // What lifecycle rules look at.
+    static pb::ObjectVersion lifecycle_view(const Key& key, size_t position, const Observed& seen) {
         pb::ObjectVersion object;
         object.set_marker(key.source[position].is_marker);
         object.set_modified_us(key.source[position].time_ms * 1000);
@@ -393,7 +398,7 @@ class BucketComparison {
         object.set_legal_hold(seen.has_legal_hold);
         object.mutable_retention()->set_until_us(seen.retain_until_us);
         for (const auto& [name, value] : seen.tags) *object.add_tags() = s3::named_value(name, value);
-        return terms_.settings.expires(key.name, object, position == 0 ? 0 : position - 1);
+        return object;
     }
 
     void compare_version(const std::string& key, const std::string& id, const Observed& wanted) {

@@ -22,6 +22,10 @@ namespace {
 
 constexpr uint64_t kLifecycleDayUs = 86'400 * s3::kSecondUs;
 
+uint64_t lifecycle_now_us() {
+    return static_cast<uint64_t>(std::chrono::system_clock::now().time_since_epoch() / std::chrono::microseconds(1));
+}
+
 void write_children(const s3::Element& element, s3::XmlWriter* xml) {
     if (element.children.empty()) xml->add_text(element.text);
     for (const s3::Element& child : element.children) {
@@ -205,12 +209,15 @@ std::string planned_document(const SettingsPlan& plan, const std::string& subres
 }  // namespace
 
 bool SettingsPlan::expires(const std::string& key, const pb::ObjectVersion& version, uint64_t newer) const {
-    const auto now_us =
-        static_cast<uint64_t>(std::chrono::system_clock::now().time_since_epoch() / std::chrono::microseconds(1));
+    const uint64_t now_us = lifecycle_now_us();
     const s3::Lifecycle rules(parsed, kLifecycleDayUs);
     if (version.replaced_us() == 0) return rules.of_current(key, version).at_us <= now_us;
     const bool is_locked = version.legal_hold() || version.retention().until_us() > now_us;
     return !is_locked && rules.of_noncurrent(key, version, newer).at_us <= now_us;
+}
+
+bool SettingsPlan::expires_all_versions(const std::string& key, const pb::ObjectVersion& current) const {
+    return s3::Lifecycle(parsed, kLifecycleDayUs).of_all_versions(key, current).at_us <= lifecycle_now_us();
 }
 
 SettingsPlan plan_settings(const SourceBucket& source, const TargetCluster& cluster) {

@@ -17,6 +17,8 @@ struct SettingsPlan {
     // Whether the lifecycle rules delete or hide the version as soon as the bucket opens. It is noncurrent if it has a
     // `replaced_us`, and `newer` noncurrent versions follow it. A current delete marker must be the key's only version.
     bool expires(const std::string& key, const pb::ObjectVersion& version, uint64_t newer) const;
+    // Whether they delete all versions of the key together with its current one (ExpiredObjectAllVersions).
+    bool expires_all_versions(const std::string& key, const pb::ObjectVersion& current) const;
 
     std::map<std::string, std::string> documents;  // By subresource.
     uint64_t quota_bytes = 0;                      // 0: none.

@@ -67,10 +67,11 @@ class Surveyor {
     }
 
     void count_expiring(const std::string& key, const History& history) {
-        for (size_t i = 0; i < history.size(); ++i) {
+        bool expires_all = false;
+        for (size_t i = history.size(); i-- > 0;) {
             const Version& version = history[i];
             const bool is_current = i + 1 == history.size();
-            if (is_current && version.is_marker) continue;  // Removing it loses nothing.
+            if (is_current && version.is_marker && i != 0) continue;  // It stays while it hides a version.
             pb::ObjectVersion object;
             object.set_marker(version.is_marker);
             object.set_size(version.size);
@@ -80,7 +81,9 @@ class Surveyor {
             object.mutable_retention()->set_until_us(s3::parse_xml_time(version.annotations.retain_until).value_or(0));
             for (const auto& [name, value] : tags_of_text(version.annotations.tags))
                 *object.add_tags() = s3::named_value(name, value);
-            lose(Loss::kExpiry, terms_.settings.expires(key, object, is_current ? 0 : history.size() - i - 2),
+            if (is_current) expires_all = terms_.settings.expires_all_versions(key, object);
+            lose(Loss::kExpiry,
+                 expires_all || terms_.settings.expires(key, object, is_current ? 0 : history.size() - i - 2),
                  "versions are due under the lifecycle rules, and expire when their bucket opens");
         }
     }

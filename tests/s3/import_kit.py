@@ -115,9 +115,9 @@ def snapshot(s3: S3, bucket: str) -> list[dict[str, Any]]:
 class RawImport:
     """The requests of the import, without the command."""
 
-    def __init__(self, s3: S3, bucket: str) -> None:
+    def __init__(self, s3: S3, bucket: str, has_lock: bool = True) -> None:
         self.s3, self.bucket, self.run = s3, bucket, ""
-        s3.put(bucket, x_amz_bucket_object_lock_enabled="true", **{HEADER: "source=old"})
+        s3.put(bucket, x_amz_bucket_object_lock_enabled="true" if has_lock else None, **{HEADER: "source=old"})
         self.run = self.advance("begin").one("Run")
 
     def advance(self, action: str) -> Answer:

@@ -163,6 +163,23 @@ class Command(ImportTest):
         self.assertIn(": 0 differences.", self.migrate(source, new, "--switch", ACCEPT).replace(
             ", and 1 accepted ones", ""))
 
+    def test_the_plan_counts_all_that_expires_and_the_comparison_agrees(self) -> None:
+        old, new = self.server(), self.server(SANDSTORE_S3_DAY="1s")
+        raw = RawImport(old.s3, "aged", has_lock=False)  # It stays closed, so nothing expires at the source.
+        configure(old.s3, "aged", "versioning", xml(VersioningConfiguration={"Status": "Enabled"}), **raw.header())
+        for after, version in ("", "a"), ("a", "b"), ("b", "c"):
+            self.expect("200", raw.append("all/key", version, after))
+        self.expect("204", old.s3.ask("DELETE", "aged/lone", **raw.header("marker")))
+        self.expect("200", raw.append("stays", "a"))
+        configure(old.s3, "aged", "lifecycle", xml(LifecycleConfiguration={"Rule": [
+            {"Status": "Enabled", "Filter": {"Prefix": prefix}, "Expiration": expiration} for prefix, expiration in (
+                ("all/", {"Days": 5, "ExpiredObjectAllVersions": "true"}),
+                ("lone", {"ExpiredObjectDeleteMarker": "true"}))]}))
+        self.assertIn("loss expiry: 4 ", self.migrate(old, new, "--switch", ACCEPT, status=1))
+        self.migrate(old, new, "--switch", "--accept=users,expiry")
+        wait_until("they have expired", lambda: [each["Key"] for each in versions_of(new.s3, "aged")] == ["stays"])
+        self.assertIn(": 0 differences, and 5 accepted", self.migrate(old, new, "--compare", "--accept=users,expiry"))
+
     def test_another_server_at_the_address_removes_nothing(self) -> None:
         old, new, other = self.server(), self.server(), self.server()
         for site in old, other:
