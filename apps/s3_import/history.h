@@ -42,6 +42,7 @@ struct Version {
     // Only the source's listing sets these, and encode_history() leaves them out.
     Encryption encryption = Encryption::kNone;
     bool has_acl = false;
+    bool is_tiered = false;  // Its storage class is one that the copy cannot have.
 };
 
 using History = std::vector<Version>;  // The oldest first.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <mutex>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -32,6 +33,10 @@ std::string fingerprint_of(const Version& version, const Fields& metadata) {
     return s3::sha256_hex(text).substr(0, kFingerprintDigits);
 }
 
+bool is_tier(std::string_view storage_class) {
+    return !storage_class.empty() && storage_class != "STANDARD" && !is_kept_storage_class(storage_class);
+}
+
 void make_marker(Version* version) {
     version->is_marker = true;
     version->size = 0;
@@ -58,6 +63,7 @@ void take_minio_metadata(const s3::Element& listed, Version* version) {
     version->encryption = encryption_in(metadata);
     if (version->encryption == Encryption::kCustomerKey) return make_marker(version);
     version->fingerprint = fingerprint_of(*version, metadata);
+    version->is_tiered = is_tier(listed["StorageClass"].text);
     Annotations& notes = version->annotations;
     notes.tags = tags_text(tags_of_text(listed["UserTags"].text));
     notes.has_legal_hold = lower_case(metadata["x-amz-object-lock-legal-hold"]) == "on";
@@ -71,6 +77,10 @@ Encryption encryption_in(const Fields& headers) {
     const std::string_view kind = value_in(headers, "x-amz-server-side-encryption");
     if (kind.empty()) return Encryption::kNone;
     return kind.starts_with("aws:kms") ? Encryption::kKms : Encryption::kServer;
+}
+
+bool is_kept_storage_class(std::string_view label) {
+    return s3::is_among("REDUCED_REDUNDANCY STANDARD_IA ONEZONE_IA INTELLIGENT_TIERING GLACIER_IR", label);
 }
 
 ServerListing list_source_buckets(s3::Endpoint& server) {
@@ -172,6 +182,7 @@ bool SourceBucket::read_details(const std::string& key, const std::string& id, V
     version->etag = s3::unquoted(headers["etag"]);
     version->fingerprint = fingerprint_of(*version, headers);
     version->encryption = encryption_in(headers);
+    version->is_tiered = is_tier(value_in(headers, "x-amz-storage-class"));
     version->annotations = read_annotations(key, version->id);
     version->has_acl = !is_minio_ && s3::grants_to_others(read_subresource(key, version->id, "acl"));
     return true;

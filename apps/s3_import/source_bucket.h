@@ -9,6 +9,7 @@
 #include <set>
 #include <stdexcept>
 #include <string>
+#include <string_view>
 
 #include "apps/s3/place.h"
 #include "apps/s3_import/history.h"
@@ -71,5 +72,6 @@ class SourceBucket {
 };
 
 Encryption encryption_in(const Fields& headers);
+bool is_kept_storage_class(std::string_view label);  // Not STANDARD, which needs no label.
 
 }  // namespace sandstore::s3_import

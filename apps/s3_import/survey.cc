@@ -55,6 +55,7 @@ class Surveyor {
         survey_.bytes += version.size;
         survey_.locked += version.annotations.has_legal_hold || !version.annotations.retention_mode.empty();
         lose(Loss::kAcls, version.has_acl, "versions lose their ACL, and become private");
+        lose(Loss::kTiers, version.is_tiered, "versions leave their tier, and are stored in the cluster");
         if (!terms_.cluster.encrypts_disks) {
             lose(Loss::kEncryption, version.encryption != Encryption::kNone,
                  "encrypted versions would be stored unencrypted: the cluster has no encryption at rest");

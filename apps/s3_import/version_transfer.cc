@@ -26,8 +26,6 @@ namespace {
 
 constexpr uint64_t kTransferBlockBytes = 4 << 20;
 constexpr uint64_t kSinglePutBytesMax = uint64_t{5} << 30;  // Outside of MinIO's dialect.
-constexpr std::string_view kKeptStorageClasses =
-    "REDUCED_REDUNDANCY STANDARD_IA ONEZONE_IA INTELLIGENT_TIERING GLACIER_IR";
 
 class VersionTransfer {
  public:
@@ -138,8 +136,7 @@ class VersionTransfer {
             if (!value.empty()) headers[name] = value;
         };
         add("x-amz-website-redirect-location", value_in(headers_, "x-amz-website-redirect-location"));
-        if (const std::string_view label = value_in(headers_, "x-amz-storage-class");
-            s3::is_among(kKeptStorageClasses, label))
+        if (const std::string_view label = value_in(headers_, "x-amz-storage-class"); is_kept_storage_class(label))
             add("x-amz-storage-class", label);
         if (encryption_in(headers_) != Encryption::kNone) {
             if (!terms_.encrypts && !terms_.allows_plaintext)

@@ -180,6 +180,15 @@ class Command(ImportTest):
         wait_until("they have expired", lambda: [each["Key"] for each in versions_of(new.s3, "aged")] == ["stays"])
         self.assertIn(": 0 differences, and 5 accepted", self.migrate(old, new, "--compare", "--accept=users,expiry"))
 
+    def test_the_plan_names_tiered_objects_whose_rule_is_gone(self) -> None:
+        old, new = self.server(), self.server()
+        old.s3.put("plain")
+        put(old.s3, "plain/key")
+        source = self.altered(old)
+        source.object_headers["x-amz-storage-class"] = "COLD"
+        self.assertIn("loss tiers: 1 versions", self.migrate(source, new, "--switch", ACCEPT, status=1))
+        self.migrate(source, new, "--switch", "--accept=users,tiers")
+
     def test_another_server_at_the_address_removes_nothing(self) -> None:
         old, new, other = self.server(), self.server(), self.server()
         for site in old, other:
