@@ -122,7 +122,7 @@ class SettingsPlanner {
             if (plan_.weakened.contains(subresource_))
                 erase_children(&root, "ExcludeFolders ExcludedPrefixes MfaDelete");
         } else if (subresource_ == "lifecycle") {
-            drop_transitions(&root);
+            translate_lifecycle(&root);
         } else if (subresource_ == "encryption") {
             translate_encryption(&root);
         } else if (subresource_ == "notification") {
@@ -140,15 +140,25 @@ class SettingsPlanner {
         return plan_.weakened.contains(subresource_) ? document_of(root) : document;
     }
 
-    void drop_transitions(s3::Element* lifecycle) {
-        uint64_t count = 0;
-        for (s3::Element& rule : lifecycle->children)
-            count += erase_children(&rule, "Transition NoncurrentVersionTransition");
-        lose(Loss::kTiers, count, "lifecycle transitions are not copied; tiered objects are stored in the cluster");
-        std::erase_if(lifecycle->children, [](const s3::Element& rule) {
-            return rule["Expiration"].children.empty() && !rule["NoncurrentVersionExpiration"] &&
-                   !rule["AbortIncompleteMultipartUpload"];
-        });
+    // A rule that is refused costs only itself. Without it, the others delete no more than before.
+    void translate_lifecycle(s3::Element* lifecycle) {
+        const auto is_action = [](const s3::Element& child) {
+            return child.name != "Filter" && !child.children.empty();
+        };
+        std::vector<s3::Element> kept;
+        for (s3::Element& rule : lifecycle->children) {
+            const uint64_t transitions = erase_children(&rule, "Transition NoncurrentVersionTransition");
+            lose(Loss::kTiers, transitions, "lifecycle transitions are not copied");
+            if (transitions != 0 && std::ranges::none_of(rule.children, is_action)) continue;
+            try {
+                pb::Bucket tried = plan_.parsed;
+                s3::put_setting(subresource_, document_of({lifecycle->name, "", {rule}}), &tried);
+                kept.push_back(std::move(rule));
+            } catch (const s3::Error& error) {
+                lose(Loss::kSettings, 1, str_cat("lifecycle rules are not copied: ", error.what()));
+            }
+        }
+        lifecycle->children = std::move(kept);
     }
 
     void translate_encryption(s3::Element* root) {

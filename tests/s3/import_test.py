@@ -189,6 +189,18 @@ class Command(ImportTest):
         self.assertIn("loss tiers: 1 versions", self.migrate(source, new, "--switch", ACCEPT, status=1))
         self.migrate(source, new, "--switch", "--accept=users,tiers")
 
+    def test_a_refused_lifecycle_rule_costs_only_itself(self) -> None:
+        old, new = self.server(), self.server()
+        old.s3.put("plain")
+        source, days = self.altered(old), {"Days": 30}
+        actions = {"markers": {"DelMarkerExpiration": days}, "kept": {"Expiration": days}, "cold": {"Transition": days},
+                   "both": {"Transition": days, "Expiration": days}}
+        source.settings["lifecycle"] = xml(LifecycleConfiguration={"Rule": [
+            {"ID": name, "Status": "Enabled", "Filter": {"Prefix": name}, **each} for name, each in actions.items()]})
+        self.assertRegex(self.migrate(source, new, "--switch", "--accept=users,settings,tiers"),
+                         "settings: 1 lifecycle rules .*DelMarkerExpiration.*\n.*tiers: 2 ")
+        self.assertEqual(new.s3.get("plain", "lifecycle").all("Rule/ID"), ["kept", "both"])
+
     def test_another_server_at_the_address_removes_nothing(self) -> None:
         old, new, other = self.server(), self.server(), self.server()
         for site in old, other:
