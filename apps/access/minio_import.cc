@@ -125,8 +125,8 @@ class MinioImport {
 
     void note_weakened(std::string label) {
         constexpr std::string_view kNoun = "policy ";
-        if (!label.starts_with(kNoun) || !is_built_in_policy(label.substr(kNoun.size())))
-            weakened_.insert(std::move(label));
+        const bool is_built_in = label.starts_with(kNoun) && is_built_in_policy(label.substr(kNoun.size()));
+        (is_built_in ? weakened_built_ins_ : weakened_).insert(std::move(label));
     }
 
     Json::Value translate(std::string_view label, const Json::Value& policy) {
@@ -231,13 +231,14 @@ class MinioImport {
         policy_names_[name] = stored;
     }
 
-    Json::Value with_policies(const Json::Value& mapping) const {
+    Json::Value with_policies(const Json::Value& mapping) {
         Json::Value record(Json::objectValue);
         std::istringstream list(mapping["policy"].asString());
         for (std::string each; std::getline(list, each, ',');) {
             const std::string name(trim_blanks(each));
             if (!files_["policies"].isMember(name)) continue;  // MinIO ignores it too.
             if (!policy_names_.contains(name)) throw SkippedRecord(str_cat("its policy ", name, " was skipped"));
+            if (weakened_built_ins_.contains("policy " + name)) weakened_.insert("policy " + name);
             if (!policy_names_.at(name).empty()) record["policies"].append(policy_names_.at(name));
         }
         return record;
@@ -324,7 +325,8 @@ class MinioImport {
     std::map<std::string, std::string> policy_names_;  // By MinIO's name. Empty: the policy has no effect.
     std::map<std::string, std::vector<std::string>> groups_of_;
     std::vector<std::string> unmarked_users_;
-    std::set<std::string> weakened_;  // Such as "policy NAME".
+    std::set<std::string> weakened_;            // Such as "policy NAME".
+    std::set<std::string> weakened_built_ins_;  // Every MinIO has them, so they count only if they are attached.
     bool has_root_user_ = false;
     size_t unchanged_ = 0;
     size_t skipped_ = 0;

@@ -104,6 +104,16 @@ class FromMinio(ImportTest):
             self.assertRegex(self.migrate(old, new, "--dry-run", *key, status=1),
                              "cannot read the .* of s3://vault/held: AccessDenied")
 
+    def test_an_administrator_who_loses_permissions_must_be_accepted(self) -> None:
+        old, new = self.minio(), self.server()
+        old.s3.put("plain")
+        self.mc(old, "admin", "user", "add", "old", "ada", SECRET)
+        self.mc(old, "admin", "policy", "attach", "old", "readwrite", "--user=ada")
+        self.assertNotIn("--accept", self.migrate(old, new, "--dry-run"))
+        self.mc(old, "admin", "policy", "attach", "old", "consoleAdmin", "--user=ada")
+        self.assertIn("not accepted: skipped-users.", self.migrate(old, new, "--switch", status=1))
+        self.migrate(old, new, "--switch", "--accept=skipped-users")
+
     def test_a_history_that_spans_pages_keeps_its_order(self) -> None:
         old, new = self.minio(), self.server()
         old.s3.put("long")
