@@ -13,6 +13,7 @@
 #include "services/objects/errors.h"
 #include "services/objects/lifecycle.h"
 #include "services/s3/protocol/dialect_names.h"
+#include "services/s3/protocol/imports.h"
 #include "services/s3/protocol/settings.h"
 #include "services/s3/protocol/words.h"
 
@@ -20,6 +21,10 @@ namespace sandstore::s3_import {
 namespace {
 
 constexpr uint64_t kLifecycleDayUs = 86'400 * s3::kSecondUs;
+
+uint64_t lifecycle_now_us() {
+    return static_cast<uint64_t>(std::chrono::system_clock::now().time_since_epoch() / std::chrono::microseconds(1));
+}
 
 void write_children(const s3::Element& element, s3::XmlWriter* xml) {
     if (element.children.empty()) xml->add_text(element.text);
@@ -117,7 +122,7 @@ class SettingsPlanner {
             if (plan_.weakened.contains(subresource_))
                 erase_children(&root, "ExcludeFolders ExcludedPrefixes MfaDelete");
         } else if (subresource_ == "lifecycle") {
-            drop_transitions(&root);
+            translate_lifecycle(&root);
         } else if (subresource_ == "encryption") {
             translate_encryption(&root);
         } else if (subresource_ == "notification") {
@@ -135,15 +140,25 @@ class SettingsPlanner {
         return plan_.weakened.contains(subresource_) ? document_of(root) : document;
     }
 
-    void drop_transitions(s3::Element* lifecycle) {
-        uint64_t count = 0;
-        for (s3::Element& rule : lifecycle->children)
-            count += erase_children(&rule, "Transition NoncurrentVersionTransition");
-        lose(Loss::kTiers, count, "lifecycle transitions are not copied; tiered objects are stored in the cluster");
-        std::erase_if(lifecycle->children, [](const s3::Element& rule) {
-            return rule["Expiration"].children.empty() && !rule["NoncurrentVersionExpiration"] &&
-                   !rule["AbortIncompleteMultipartUpload"];
-        });
+    // A rule that is refused costs only itself. Without it, the others delete no more than before.
+    void translate_lifecycle(s3::Element* lifecycle) {
+        const auto is_action = [](const s3::Element& child) {
+            return child.name != "Filter" && !child.children.empty();
+        };
+        std::vector<s3::Element> kept;
+        for (s3::Element& rule : lifecycle->children) {
+            const uint64_t transitions = erase_children(&rule, "Transition NoncurrentVersionTransition");
+            lose(Loss::kTiers, transitions, "lifecycle transitions are not copied");
+            if (transitions != 0 && std::ranges::none_of(rule.children, is_action)) continue;
+            try {
+                pb::Bucket tried = plan_.parsed;
+                s3::put_setting(subresource_, document_of({lifecycle->name, "", {rule}}), &tried);
+                kept.push_back(std::move(rule));
+            } catch (const s3::Error& error) {
+                lose(Loss::kSettings, 1, str_cat("lifecycle rules are not copied: ", error.what()));
+            }
+        }
+        lifecycle->children = std::move(kept);
     }
 
     void translate_encryption(s3::Element* root) {
@@ -179,12 +194,13 @@ class SettingsPlanner {
 };
 
 // An empty document removes the setting.
-void store_setting(const s3::Place& target, const std::string& subresource, std::string document) {
+void store_setting(const s3::Place& target, const std::string& subresource, std::string document,
+                   const Fields& headers = {}) {
     if (s3::read_bucket_setting(target, subresource) == document) return;
     if (document.empty() && subresource == "notification")
         document = s3::XmlWriter("NotificationConfiguration").finish();
     try {
-        target.call({document.empty() ? "DELETE" : "PUT", {{subresource, ""}}, {}, document});
+        target.call({document.empty() ? "DELETE" : "PUT", {{subresource, ""}}, headers, document});
     } catch (const s3::Refused& refused) {
         throw std::runtime_error(str_cat("cannot set ", subresource, " on ", target.bucket, ": ", refused.what()));
     }
@@ -203,23 +219,28 @@ std::string planned_document(const SettingsPlan& plan, const std::string& subres
 }  // namespace
 
 bool SettingsPlan::expires(const std::string& key, const pb::ObjectVersion& version, uint64_t newer) const {
-    const auto now_us =
-        static_cast<uint64_t>(std::chrono::system_clock::now().time_since_epoch() / std::chrono::microseconds(1));
+    const uint64_t now_us = lifecycle_now_us();
     const s3::Lifecycle rules(parsed, kLifecycleDayUs);
     if (version.replaced_us() == 0) return rules.of_current(key, version).at_us <= now_us;
     const bool is_locked = version.legal_hold() || version.retention().until_us() > now_us;
     return !is_locked && rules.of_noncurrent(key, version, newer).at_us <= now_us;
 }
 
+bool SettingsPlan::expires_all_versions(const std::string& key, const pb::ObjectVersion& current) const {
+    return s3::Lifecycle(parsed, kLifecycleDayUs).of_all_versions(key, current).at_us <= lifecycle_now_us();
+}
+
 SettingsPlan plan_settings(const SourceBucket& source, const TargetCluster& cluster) {
     return SettingsPlanner(source, cluster).run();
 }
 
-void apply_settings_for_copy(const SettingsPlan& plan, const s3::Place& target) {
+void apply_settings_for_copy(const SettingsPlan& plan, const TargetBucket& bucket) {
+    const s3::Place& target = bucket.place();
     for (const char* subresource : {"policy", "publicAccessBlock"}) store_setting(target, subresource, "");
     store_quota(target, 0);
     for (const char* subresource : {"versioning", "object-lock"})
-        store_setting(target, subresource, planned_document(plan, subresource));
+        store_setting(target, subresource, planned_document(plan, subresource),
+                      {{s3::kImportHeader, bucket.step_header()}});
 }
 
 // The policy can deny the requests that would follow it. Only the block of public policies must come after it.

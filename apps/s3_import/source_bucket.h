@@ -4,9 +4,12 @@
 #include <cstddef>
 #include <functional>
 #include <map>
+#include <mutex>
 #include <optional>
+#include <set>
 #include <stdexcept>
 #include <string>
+#include <string_view>
 
 #include "apps/s3/place.h"
 #include "apps/s3_import/history.h"
@@ -63,8 +66,12 @@ class SourceBucket {
     const bool is_minio_;
     bool has_versions_ = false;
     bool has_locks_ = false;
+    mutable std::mutex mutex_;
+    mutable std::set<std::string>
+        unimplemented_;  // Subresources of objects, since set_features(). Guarded by `mutex_`.
 };
 
 Encryption encryption_in(const Fields& headers);
+bool is_kept_storage_class(std::string_view label);  // Not STANDARD, which needs no label.
 
 }  // namespace sandstore::s3_import

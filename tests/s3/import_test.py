@@ -136,6 +136,71 @@ class Command(ImportTest):
         self.assertEqual(new.s3.keys("mixed") + new.s3.keys("plain"), [])
         self.assertEqual([each["Kind"] for each in versions_of(new.s3, "mixed")], ["DeleteMarker", "Version"])
 
+    def test_a_closed_bucket_takes_versioning_and_object_lock_only_from_its_source(self) -> None:
+        old, new = self.server(), self.server()
+        for bucket in "mixed", "plain":
+            old.s3.put(bucket)
+        old.s3.versioning("mixed")
+        self.migrate(old, new)
+        self.expect("409 InvalidBucketState", new.s3.versioning("plain"))
+        lock = xml(ObjectLockConfiguration={"ObjectLockEnabled": "Enabled"})
+        for headers in {}, {HEADER: "run=" + "0" * 32}:
+            self.expect("409 InvalidBucketState",
+                        new.s3.ask("PUT", "mixed", "object-lock", lock, content_md5=md5_of(lock.encode()), **headers))
+        self.assertIn(": 0 differences", self.migrate(old, new, "--switch", ACCEPT))
+        self.expect("200", new.s3.versioning("plain"))
+
+    def test_a_source_like_garage_is_read_once_and_reports_no_false_loss(self) -> None:
+        old, new = self.server(), self.server()
+        old.s3.put("plain")
+        put_parts(old.s3, "plain/parts")
+        for number in range(9):
+            put(old.s3, f"plain/{number}", b"")
+        source = self.altered(old)
+        self.assertIn("needs --accept=users.", self.migrate(source, new, "--parallel=1"))
+        self.assertEqual(sum(source.object_bytes), sum(map(len, PARTS)) + 1)
+        self.assertEqual([source.refused[name] for name in ("tagging", "acl")], [3, 3])  # The plan, and two passes.
+        self.assertIn(": 0 differences.", self.migrate(source, new, "--switch", ACCEPT).replace(
+            ", and 1 accepted ones", ""))
+
+    def test_the_plan_counts_all_that_expires_and_the_comparison_agrees(self) -> None:
+        old, new = self.server(), self.server(SANDSTORE_S3_DAY="1s")
+        raw = RawImport(old.s3, "aged", has_lock=False)  # It stays closed, so nothing expires at the source.
+        configure(old.s3, "aged", "versioning", xml(VersioningConfiguration={"Status": "Enabled"}), **raw.header())
+        for after, version in ("", "a"), ("a", "b"), ("b", "c"):
+            self.expect("200", raw.append("all/key", version, after))
+        self.expect("204", old.s3.ask("DELETE", "aged/lone", **raw.header("marker")))
+        self.expect("200", raw.append("stays", "a"))
+        configure(old.s3, "aged", "lifecycle", xml(LifecycleConfiguration={"Rule": [
+            {"Status": "Enabled", "Filter": {"Prefix": prefix}, "Expiration": expiration} for prefix, expiration in (
+                ("all/", {"Days": 5, "ExpiredObjectAllVersions": "true"}),
+                ("lone", {"ExpiredObjectDeleteMarker": "true"}))]}))
+        self.assertIn("loss expiry: 4 ", self.migrate(old, new, "--switch", ACCEPT, status=1))
+        self.migrate(old, new, "--switch", "--accept=users,expiry")
+        wait_until("they have expired", lambda: [each["Key"] for each in versions_of(new.s3, "aged")] == ["stays"])
+        self.assertIn(": 0 differences, and 5 accepted", self.migrate(old, new, "--compare", "--accept=users,expiry"))
+
+    def test_the_plan_names_tiered_objects_whose_rule_is_gone(self) -> None:
+        old, new = self.server(), self.server()
+        old.s3.put("plain")
+        put(old.s3, "plain/key")
+        source = self.altered(old)
+        source.object_headers["x-amz-storage-class"] = "COLD"
+        self.assertIn("loss tiers: 1 versions", self.migrate(source, new, "--switch", ACCEPT, status=1))
+        self.migrate(source, new, "--switch", "--accept=users,tiers")
+
+    def test_a_refused_lifecycle_rule_costs_only_itself(self) -> None:
+        old, new = self.server(), self.server()
+        old.s3.put("plain")
+        source, days = self.altered(old), {"Days": 30}
+        actions = {"markers": {"DelMarkerExpiration": days}, "kept": {"Expiration": days}, "cold": {"Transition": days},
+                   "both": {"Transition": days, "Expiration": days}}
+        source.settings["lifecycle"] = xml(LifecycleConfiguration={"Rule": [
+            {"ID": name, "Status": "Enabled", "Filter": {"Prefix": name}, **each} for name, each in actions.items()]})
+        self.assertRegex(self.migrate(source, new, "--switch", "--accept=users,settings,tiers"),
+                         "settings: 1 lifecycle rules .*DelMarkerExpiration.*\n.*tiers: 2 ")
+        self.assertEqual(new.s3.get("plain", "lifecycle").all("Rule/ID"), ["kept", "both"])
+
     def test_another_server_at_the_address_removes_nothing(self) -> None:
         old, new, other = self.server(), self.server(), self.server()
         for site in old, other:
