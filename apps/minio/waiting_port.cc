@@ -5,12 +5,14 @@
 #include <array>
 #include <cerrno>
 #include <cstdlib>
+#include <string_view>
 #include <utility>
 
 #include "apps/gateways/drive_membership.h"
 #include "net/http/http_words.h"
 #include "runtime/text.h"
 #include "services/policy/request_context.h"
+#include "services/s3/protocol/words.h"
 #include "services/s3/protocol/xml.h"
 
 namespace sandstore {
@@ -29,6 +31,13 @@ std::optional<std::string> waiting_response(std::string_view request, const std:
     if (end == std::string_view::npos) return std::nullopt;
     int code = 503;
     std::string body = s3::XmlWriter("Error").add("Code", "ServiceUnavailable").add("Message", reason).finish();
+    // A liveness probe that fails would have this host restarted while it waits for the others.
+    std::string_view line = request;
+    const std::string_view method = s3::take_until(&line, " "), path = line.substr(0, line.find_first_of(" ?"));
+    if ((method == "GET" || method == "HEAD") && (path == "/minio/health/live" || path == "/livez")) {
+        code = 200;
+        body.clear();
+    }
     if (answer && request.starts_with(str_cat("POST ", kHostGreetingPath, " "))) {
         constexpr std::string_view kLength = "\r\ncontent-length:";
         const std::string head = lower_case(request.substr(0, end));
