@@ -18,6 +18,7 @@ constexpr uint32_t kDriveBackoffStepsMax = 4;
 constexpr uint32_t kFailedStartsMax = 3;         // The nodes of a killed supervisor may still hold their drives.
 constexpr uint64_t kAllLabelsUs = 1'000'000;     // For every drive's label, before a majority decides.
 constexpr uint64_t kOpenPortsUs = 5'000'000;     // For all nodes to become ready.
+constexpr uint64_t kQuietStartUs = 60'000'000;   // For the nodes of a restarted host to catch up.
 constexpr uint64_t kGreetAgainUs = 250'000;      // While the host cannot start without the others,
 constexpr uint64_t kGreetUnreadyUs = 5'000'000;  // and while no node is ready, as after a missed key rotation.
 
@@ -115,6 +116,7 @@ void SupervisorCore::add(ActionKind kind, size_t drive, DriveLabel label) {
 }
 
 void SupervisorCore::set_problem(size_t drive, const std::string& problem) {
+    drives_[drive].quiet_until_us = 0;
     if (std::exchange(drives_[drive].problem, problem) == problem) return;
     if (problem.empty() || set_.is_retired(drive)) {
         actions_.push_back({.drive = drive, .text = problem.empty() ? "The drive is online" : "The drive is retired"});
@@ -174,10 +176,13 @@ void SupervisorCore::check_failures() const {
 void SupervisorCore::admit(size_t i) {
     Drive& drive = drives_[i];
     std::string reason;
+    const bool is_restart = set_.has_label(i) && !drive.label && drive.failures == 0;
     const std::optional<DriveLabel> label = set_.admit(i, &reason);
     if (!reason.empty()) set_problem(i, reason);
     if (!label) return;
     add(ActionKind::kAdmit, i, *label);
+    // Otherwise every rolling restart raises a critical problem, with the advice to replace a drive.
+    if (is_restart && label->record.is_shared) drive.quiet_until_us = now_us_ + kQuietStartUs;
     drive.label = label;
     drive.step = Step::kStarting;
     drive.problem = "its node is starting or catching up";
@@ -266,6 +271,7 @@ std::map<std::string, SupervisorCore::Offline> SupervisorCore::offline() const {
         const Drive& drive = drives_[i];
         const bool has_node = drive.step == Step::kStarting || drive.step == Step::kRunning;
         if (drive.problem.empty() || drive.is_retired || drive.is_removed) continue;
+        if (has_node && now_us_ < drive.quiet_until_us) continue;
         if (has_node || lacks_drive || set_.is_marked_new(i))
             found[paths_[i]] = {drive.problem, drive.label ? drive.label->node_id() : ""};
     }

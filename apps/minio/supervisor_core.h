@@ -91,6 +91,7 @@ class SupervisorCore {
         uint64_t heard_us = 0;            // With kEnded: when to start again.
         uint32_t failures = 0;            // Since its node was last ready.
         std::optional<DriveLabel> label;  // With which its node was last started.
+        uint64_t quiet_until_us = 0;      // Until then, its node's start is not reported as a fault of the drive.
         bool is_ready = false;
         bool has_hung_disk = false;
         bool is_drained = false;

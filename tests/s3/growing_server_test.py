@@ -1,9 +1,7 @@
 """`sandstore server` grows from one directory to several hosts, and its drives and hosts retire."""
 import http.client
-import json
 import os
 import pathlib
-import re
 import shutil
 import subprocess
 import tempfile
@@ -11,80 +9,16 @@ import threading
 import time
 import unittest
 
-from drives_kit import RECOVERY_S, ROOT
+from drives_kit import RECOVERY_S
 from s3_kit import MIB, S3, SECRET, S3Test
+from server_host_kit import ServerHost
 
 # isort: split
 import harness
-from harness import SANDSTORE, clean_environment, data_parent, free_port, free_ports, http_get, run, spawn, wait_until
+from harness import data_parent, http_get, wait_until
 
 IS_LONG = bool(os.environ.get("SANDSTORE_TEST_LONG"))
 SIZES = (100, 20_000, MIB)  # A row, a replicated chunk and a stripe.
-
-
-class ServerHost:
-    def __init__(self, home: pathlib.Path, drives: int) -> None:
-        self.home, self.port, self.console, self.first_peer = home, free_port(), free_port(), free_ports(8)
-        self.drives = [home / f"d{number}" for number in range(1, drives + 1)]
-        self.process: subprocess.Popen[bytes] | None = None
-        home.mkdir()
-
-    def urls(self) -> list[str]:
-        return [f"http://127.0.0.1:{self.port}{drive}" for drive in self.drives]
-
-    def start(self, *arguments: object, program: str = SANDSTORE, **variables: str) -> None:
-        if "://" in str(arguments[0]):
-            variables["SANDSTORE_LISTEN"] = f"127.0.0.1:{self.first_peer}"
-        with open(self.home / "log", "wb") as log:
-            self.process = spawn(
-                [program, "server", *map(str, arguments), f"--address=127.0.0.1:{self.port}",
-                 f"--console-address=127.0.0.1:{self.console}", f"--certs-dir={self.home}"],
-                stdout=log, stderr=subprocess.STDOUT, env=clean_environment(
-                    **{**ROOT, "MINIO_DEFAULT_BUCKETS": "data", "SANDSTORE_REPAIR_INTERVAL": "500ms",
-                       "SANDSTORE_S3_CACHE": "0", **variables}))
-
-    def stop(self) -> int:
-        if self.process is None:
-            return 0
-        self.process.terminate()
-        return self.process.wait(RECOVERY_S)
-
-    def exit_status(self) -> int:
-        assert self.process is not None
-        return self.process.wait(RECOVERY_S)
-
-    def log(self) -> str:
-        return (self.home / "log").read_text()
-
-    def await_log(self, text: str) -> None:
-        wait_until(f"the log has {text}", lambda: text in self.log(), RECOVERY_S)
-
-    def await_health(self, pattern: str = "") -> None:
-        def matches() -> bool:
-            assert self.process is not None and self.process.poll() is None, self.log()[-2000:]
-            status, text = http_get(f"http://127.0.0.1:{self.console}/health", 5)
-            if status != 200 or not re.search(pattern, text.decode(), re.DOTALL):
-                raise OSError(f"{status} {text.decode()}")
-            return True
-        wait_until(f"/health of {self.home.name} has {pattern}", matches, RECOVERY_S)
-
-    def ask(self, *words: str) -> str:
-        done = run([SANDSTORE, *words, f"--settings-file={self.drives[0]}/.sandstore/sandstore.env"], text=True,
-                   timeout=2 * RECOVERY_S)
-        assert done.returncode == 0, f"{words}: {done.stdout}{done.stderr}"
-        return str(done.stdout)
-
-    def members(self) -> dict[str, str]:
-        """The kind of each member, by its ID."""
-        return {line["id"]: line["member"] for line in json.loads(self.ask("cluster", "members", "--json"))["members"]}
-
-    def label(self, drive: int = 0) -> dict[str, object]:
-        return dict(json.loads((self.drives[drive] / ".sandstore/drive.json").read_text()))
-
-    def mark(self, *drives: int) -> None:
-        for drive in drives:
-            self.drives[drive].mkdir(exist_ok=True)
-            (self.drives[drive] / "new-disk").touch()
 
 
 class Load(threading.Thread):
@@ -221,6 +155,9 @@ class GrowingServer(S3Test):
         third.start(*urls, MINIO_ROOT_PASSWORD="another-secret")
         first.await_log("it has other root credentials")
         self.assertEqual(S3(first.port).ask("GET", "").outcome(), "503 ServiceUnavailable")
+        self.assertEqual([http_get(f"http://127.0.0.1:{first.port}/minio/health/{check}", 5)[0]
+                          for check in ("live", "ready")], [200, 503])
+        self.assertEqual([first.page(path)[0] for path in ("/livez", "/readyz")], [200, 503])
         self.assertFalse(list(self.home.glob("*/d1")))
         third.stop()
         third.start(*urls)
@@ -270,6 +207,27 @@ class GrowingServer(S3Test):
             host.start(*urls)
         first.await_health("any 1 drive")
         self.check(first, objects)
+
+    def test_hosts_restart_one_by_one_and_no_drive_is_reported_offline(self) -> None:
+        hosts = self.hosts(2, 1, 1)
+        urls = [url for host in hosts for url in host.urls()]
+        for host in hosts:
+            host.start(*urls)
+        hosts[0].await_health("any 1 drive")
+        objects = self.fill(hosts[0])
+        for host, other in (hosts[1], hosts[0]), (hosts[2], hosts[1]):
+            wait_until("it may stop", lambda at=host: at.page("/health?maintenance")[0] == 200, RECOVERY_S)
+            wait_until("all have started", lambda at=other: "is offline" not in at.page("/health")[1], RECOVERY_S)
+            host.stop()
+            wait_until("no other host may stop", lambda at=other: at.page("/health?maintenance")[0] == 412)
+            self.check(other, objects)
+            host.start(*urls)
+
+            def is_back(host: ServerHost = host, other: ServerHost = other) -> bool:
+                was_online = "The drive is online" in host.log()
+                self.assertNotIn("is offline", other.page("/health")[1])
+                return was_online
+            wait_until("it is back", is_back, RECOVERY_S)
 
     @unittest.skipUnless(IS_LONG, "needs the program of release 0.6; see make test-long")
     def test_servers_of_the_last_release_grow(self) -> None:
