@@ -102,8 +102,14 @@ Verdict host_may_be_restarted(const pb::ClusterStatus& status, const std::string
 
 Verdict own_host_may_be_restarted(const pb::ClusterStatus& status, std::string_view node_id) {
     const std::string host = host_label_of(status, node_id);
-    if (host.empty()) return {false, "all nodes of the cluster stop with this server"};
-    return host_may_be_restarted(status, host);
+    const auto is_own = [&host](const pb::NodeStatus& node) { return node.host() == host; };
+    const auto cannot_start = [&](const pb::NodeStatus& node) {
+        return is_own(node) && node.up() && !node.start_problem().empty();
+    };
+    // The nodes of a server of release 0.6 have no host.
+    const bool is_only_host = host.empty() || (led_cluster(status) && std::ranges::all_of(status.nodes(), is_own));
+    if (!is_only_host || std::ranges::any_of(status.nodes(), cannot_start)) return host_may_be_restarted(status, host);
+    return {false, "this is the only host, so stopping it interrupts the service; its running nodes could start again"};
 }
 
 std::optional<pb::FailureMargin> failure_margin(const pb::ClusterStatus& status) {

@@ -43,7 +43,9 @@ class HostVoice(DrivesTest):
         self.assertEqual((len(puts), sum(puts)), (4, PUTS))
 
         self.assertIn("[+] drives: 4 of 4 are ready", self.page("/readyz?verbose")[1])
-        self.assertEqual(self.page("/health?maintenance")[0], 412)  # Each node alone may stop.
+        status, text = self.page("/health?maintenance")
+        self.assertEqual(status, 412)  # Each node alone may stop.
+        self.assertRegex(text, "the only host.*its running nodes could start again")
         wait_until("the rollout check passes", lambda: self.page("/readyz?rollout")[0] == 200)
 
         # The first drive's node has served this port so far.
