@@ -87,13 +87,18 @@ DriveContents inspect_drive(const ServerDirectory& drive, const RootSeal* seal) 
         found.inode = facts.st_ino;
         found.is_rotational = is_rotational_device(facts.st_dev);
     }
+    if (has_hidden_server(drive.path)) {
+        found.is_hidden = true;
+        return found;
+    }
     if (is_on_drive(drive.label_path)) {
         found.label = label_on_drive(drive);
     } else {
         found.is_single = is_on_drive(str_cat(drive.node_path, "/", kIdentityFile));
     }
     if (found.is_empty()) {
-        found.is_marked_new = is_on_drive(new_drive_mark(drive.path));
+        found.is_marked_new = is_on_drive(new_drive_mark(drive.path)) && has_new_drive_mark(drive.path);
+        found.bytes = file_system_bytes(drive.path);
         found.missing_mount = escape_invalid_utf8(missing_mount(drive.path));
         found.is_mount_point = is_mount_point(drive.path);
     } else {
@@ -141,7 +146,9 @@ DriveContents DriveContents::from_json(const Json::Value& json) {
             json["mount_point"].asBool(),
             json["rotational"].isBool() ? std::optional(json["rotational"].asBool()) : std::nullopt,
             json["device"].asUInt64(),
-            json["inode"].asUInt64()};
+            json["inode"].asUInt64(),
+            json["bytes"].asUInt64(),
+            json["hidden"].asBool()};
 }
 
 Json::Value DriveContents::to_json() const {
@@ -157,11 +164,26 @@ Json::Value DriveContents::to_json() const {
     if (is_rotational) json["rotational"] = *is_rotational;
     json["device"] = Json::UInt64{device};
     json["inode"] = Json::UInt64{inode};
+    json["bytes"] = Json::UInt64{bytes};
+    json["hidden"] = is_hidden;
     return json;
 }
 
 std::string new_drive_mark(const std::string& directory) {
     return str_cat(directory, "/", kNewDiskFile);
+}
+
+bool has_new_drive_mark(const std::string& directory) {
+    return has_current_file(directory, new_drive_mark(directory));
+}
+
+bool has_hidden_server(const std::string& directory) {
+    return exists(directory + "/.sandstore") && is_below_former_mount(directory) && !has_new_drive_mark(directory);
+}
+
+std::string advice_on_hidden_server(const std::string& directory) {
+    return str_cat("a file system was mounted there when it was last served, and hid the data that it has now. ",
+                   "Mount it, or to serve this data instead, run `touch ", new_drive_mark(directory), "`");
 }
 
 void mark_drive_new(const std::string& directory) {
@@ -184,8 +206,8 @@ void claim_drive(const std::string& directory, const DriveLabel& label, const Ho
     if (found.is_marked_new && !members.empty()) update_on_drive(drive.members_path, members + "\n");
     if (found.label != label) write_label();
     if (found.is_marked_new) check_drive_write(sync_directory_of(drive.own_path), directory);
+    remember_mount(directory);  // First, because without the mark an older note would hide the drive.
     erase_from_drive(new_drive_mark(directory));
-    remember_mount(directory);
 }
 
 void relabel_drive(const std::string& directory, const DriveLabel& label) {

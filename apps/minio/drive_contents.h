@@ -33,10 +33,18 @@ struct DriveContents {
     std::optional<bool> is_rotational;
     uint64_t device = 0;
     uint64_t inode = 0;  // 0: the directory does not exist.
+    uint64_t bytes = 0;  // Of an empty directory: the size of its file system.
+    // It has a server's data, but below the mount that was last served. It counts as empty, and as a missing mount.
+    bool is_hidden = false;
 };
 
-// These throw std::runtime_error.
 std::string new_drive_mark(const std::string& directory);  // Its path.
+bool has_new_drive_mark(const std::string& directory);     // One that lay below the drive's mount does not count.
+// The directory has a server's data that a mount hid when it was last served, and the operator has not accepted it.
+bool has_hidden_server(const std::string& directory);
+std::string advice_on_hidden_server(const std::string& directory);
+
+// These throw std::runtime_error.
 void mark_drive_new(const std::string& directory);
 // Writes `keys`, unless they are empty, and `label`. The drive must be marked as new, or be a single directory that
 // becomes number 1, or have that number already. A new drive also gets `members` as its node's --members-file.

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "actors/cluster/member_record.h"
+#include "apps/minio/mounts.h"
 #include "net/address.h"
 #include "runtime/check.h"
 #include "runtime/text.h"
@@ -229,7 +230,9 @@ std::string DriveSet::why_not_new() const {
     for (size_t i = 0; i < drives_.size(); ++i) {
         const DriveContents& found = drives_[i].contents.value();
         if (found.is_marked_new) continue;
+        if (found.is_hidden) return str_cat(wishes_.paths[i], ": ", advice_on_hidden_server(wishes_.paths[i]));
         std::string sign = found.missing_mount;
+        if (sign.empty()) sign = why_system_disk(found.bytes, wishes_.system_disk_bytes_max);
         if (sign.empty() && wishes_.form == HostForm::kConfigured) sign = "it is one of this host's drives";
         if (sign.empty() && !wishes_.mixes_mounts && !found.is_mount_point && is_beside_mount(i))
             sign = "the drives beside it are mount points";
@@ -422,6 +425,8 @@ std::optional<DriveLabel> DriveSet::admit(size_t drive, std::string* reason) {
     });
     if (!found->error.empty()) {
         *reason = found->error;
+    } else if (found->is_hidden) {
+        *reason = advice_on_hidden_server(wishes_.paths[drive]);
     } else if (found->is_empty()) {
         *reason = "it is empty. " + advice_on_empty(wishes_.paths[drive]);
     } else if (!is_ours(drives_[drive])) {

@@ -39,6 +39,8 @@ struct HostWishes {
     std::string list = {};         // Of kListed: as in HostGreeting.
     bool is_first = false;         // Unless kAlone: this host creates the cluster if there is none.
     ClusterNews configured = {};   // Of kConfigured.
+    // An empty directory on a file system up to this size is a sign of a missing mount. 0: none is.
+    uint64_t system_disk_bytes_max = 0;
 };
 
 class DriveSet {

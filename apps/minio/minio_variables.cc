@@ -159,6 +159,18 @@ std::string take_public_hosts(Environment* environment) {
     return hosts;
 }
 
+uint64_t take_root_drive_threshold(Environment* environment) {
+    uint64_t threshold_bytes = 0;
+    for (const char* name : {"MINIO_ROOTDISK_THRESHOLD_SIZE", "MINIO_ROOTDRIVE_THRESHOLD_SIZE"}) {  // The newer wins.
+        const std::string text = take_variable(environment, name);
+        if (text.empty()) continue;
+        const std::optional<uint64_t> bytes = parse_size(text);
+        if (!bytes) throw std::invalid_argument(str_cat("bad value \"", text, "\" in ", name, ": expected a size"));
+        threshold_bytes = *bytes;
+    }
+    return threshold_bytes;
+}
+
 }  // namespace
 
 MinioVariables::MinioVariables(Environment environment) {
@@ -180,6 +192,7 @@ MinioVariables::MinioVariables(Environment environment) {
     }
     former_root_password = take_secret(&environment, "MINIO_ROOT_PASSWORD_OLD");
     is_in_ci = !take_variable(&environment, "MINIO_CI_CD").empty() || !take_variable(&environment, "CI").empty();
+    if (const uint64_t bytes = take_root_drive_threshold(&environment); !is_in_ci) system_disk_bytes_max = bytes;
     buckets = take_default_buckets(&environment);
     providers = take_openid_providers(&environment);
     translate("SANDSTORE_S3_REGION", take_region(&environment));

@@ -24,9 +24,10 @@ struct MinioVariables {
     std::string console_address;  // Likewise.
     bool has_console = true;
     bool has_default_credentials = false;
-    std::string former_root_password;  // MINIO_ROOT_PASSWORD_OLD.
-    bool is_in_ci = false;             // MinIO then accepts drives on the system's disk.
-    uint32_t parity = 0;               // Of MINIO_STORAGE_CLASS_STANDARD=EC:N. 0: not set.
+    std::string former_root_password;    // MINIO_ROOT_PASSWORD_OLD.
+    bool is_in_ci = false;               // MinIO then accepts drives on the system's disk.
+    uint64_t system_disk_bytes_max = 0;  // MINIO_ROOTDRIVE_THRESHOLD_SIZE. 0: not set, or in CI.
+    uint32_t parity = 0;                 // Of MINIO_STORAGE_CLASS_STANDARD=EC:N. 0: not set.
     std::vector<std::string> volumes;
     std::vector<std::string> cors_origins;
     std::map<std::string, std::string> buckets;    // Of MINIO_DEFAULT_BUCKETS, each with its policy or an empty string.

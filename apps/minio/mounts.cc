@@ -1,5 +1,6 @@
 #include "apps/minio/mounts.h"
 
+#include <fcntl.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
@@ -8,6 +9,7 @@
 #include <filesystem>
 #include <fstream>
 #include <sstream>
+#include <system_error>
 
 #include "apps/common/files.h"
 #include "net/tls/signer.h"
@@ -90,12 +92,17 @@ std::string note_name(const std::string& path) {
     return "/" + to_hex(Signer("drive").sign(path).substr(0, 16));
 }
 
-std::string noted_inner_path(const std::string& path) {
+// Returns "" if there is no note.
+std::string note_file_of(const std::string& path) {
     for (const std::string& directory : directories_for_notes()) {
-        if (is_own_note_directory(directory) && exists(directory + note_name(path)))
-            return text_of_system_file(directory + note_name(path));
+        if (is_own_note_directory(directory) && exists(directory + note_name(path))) return directory + note_name(path);
     }
     return "";
+}
+
+std::string noted_inner_path(const std::string& path) {
+    const std::string note = note_file_of(path);
+    return note.empty() ? "" : text_of_system_file(note);
 }
 
 }  // namespace
@@ -150,15 +157,52 @@ std::string missing_mount(const std::string& directory) {
 void remember_mount(const std::string& directory) {
     const std::string path = resolved_directory(directory);
     const MountPlace place = present_place(path);
-    const std::string noted = noted_inner_path(path);
-    if (noted == place.inner_path || (noted.empty() && place.mount_point.empty())) return;
+    if (const std::string note = note_file_of(path); !note.empty()) {
+        // Its time is that of the last start, for has_current_file().
+        if (text_of_system_file(note) == place.inner_path) {
+            ::utimensat(AT_FDCWD, note.c_str(), nullptr, 0);
+        } else if (write_file_durably(note, place.inner_path) != 0) {
+            ::unlink(note.c_str());  // An outdated note would hold up every start.
+        }
+        return;
+    }
+    if (place.mount_point.empty()) return;
     for (const std::string& notes : directories_for_notes()) {
         // A note on the drive itself would be missing exactly when it is needed.
-        if (!place.mount_point.empty() && present_place(resolved_directory(notes)).mount_point == place.mount_point)
-            continue;
+        if (present_place(resolved_directory(notes)).mount_point == place.mount_point) continue;
         if (create_private_directory(notes)) continue;
         if (is_own_note_directory(notes) && write_file_durably(notes + note_name(path), place.inner_path) == 0) return;
     }
+}
+
+bool is_below_former_mount(const std::string& directory) {
+    const std::string path = resolved_directory(directory);
+    const std::string noted = noted_inner_path(path);
+    return !noted.empty() && !why_mount_is_missing(path, present_place(path), {}, noted).empty();
+}
+
+bool has_current_file(const std::string& directory, const std::string& file) {
+    std::error_code error;
+    const auto touched = std::filesystem::last_write_time(file, error);
+    if (error) return false;
+    if (!is_below_former_mount(directory)) return true;
+    const auto served = std::filesystem::last_write_time(note_file_of(resolved_directory(directory)), error);
+    // After the clock was set back, the operator could not make the file newer than the note.
+    return error || touched >= served || served > std::filesystem::file_time_type::clock::now();
+}
+
+uint64_t file_system_bytes(const std::string& directory) {
+    std::filesystem::path existing = resolved_directory(directory) + "/";
+    while (!exists(existing) && existing.has_relative_path()) existing = existing.parent_path();
+    std::error_code error;
+    const std::filesystem::space_info space = std::filesystem::space(existing, error);
+    return error ? 0 : space.capacity;
+}
+
+std::string why_system_disk(uint64_t bytes, uint64_t threshold_bytes) {
+    if (bytes == 0 || bytes > threshold_bytes) return "";
+    return str_cat("its file system has only ", bytes >> 20, " MiB, which MINIO_ROOTDRIVE_THRESHOLD_SIZE counts as ",
+                   "the system's disk");
 }
 
 bool is_mount_point(const std::string& directory) {

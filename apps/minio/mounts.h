@@ -27,6 +27,13 @@ std::string why_mount_is_missing(const std::string& path, const MountPlace& plac
 
 std::string missing_mount(const std::string& directory);  // The same, from this machine's files.
 void remember_mount(const std::string& directory);        // Writes the note, if there is a place for it.
+// Whether the note alone shows a missing mount. Data that the directory has now was then hidden below that mount.
+bool is_below_former_mount(const std::string& directory);
+// Whether `file` in `directory` exists, and is not a leftover that was hidden when the directory was last served.
+bool has_current_file(const std::string& directory, const std::string& file);
+uint64_t file_system_bytes(const std::string& directory);  // Of its nearest parent if it is missing. 0: not known.
+// The sign of MINIO_ROOTDRIVE_THRESHOLD_SIZE, or "". A `threshold_bytes` of 0 gives none. No I/O.
+std::string why_system_disk(uint64_t bytes, uint64_t threshold_bytes);
 bool is_mount_point(const std::string& directory);
 std::optional<bool> is_rotational_device(uint64_t device);  // Nothing unless it is a block device.
 

@@ -168,16 +168,19 @@ void print_server_summary(const MinioVariables& variables) {
 }
 
 // Returns false if the process is told to stop first.
-bool await_mount(const std::string& path) {
-    const auto why_wait = [&path] {
-        const bool may_serve = exists(path + "/.sandstore") || exists(new_drive_mark(path));
-        return may_serve ? "" : missing_mount(path);
+bool await_mount(const HostWishes& wishes) {
+    const std::string& path = wishes.paths[0];
+    const auto why_wait = [&]() -> std::string {
+        if (has_hidden_server(path)) return advice_on_hidden_server(path);
+        if (exists(path + "/.sandstore") || has_new_drive_mark(path)) return "";
+        std::string sign = missing_mount(path);
+        if (sign.empty()) sign = why_system_disk(file_system_bytes(path), wishes.system_disk_bytes_max);
+        if (sign.empty()) return "";
+        return str_cat(sign, ". Mount it, or to create a new server there, run `touch ", new_drive_mark(path), "`");
     };
     const std::string why = why_wait();
     if (why.empty()) return true;
-    print_server_warning(str_cat("waiting for ", path, ": ", why,
-                                 ". Mount it, or to create a new server there, run `touch ", new_drive_mark(path),
-                                 "`"));
+    print_server_warning(str_cat("waiting for ", path, ": ", why));
     sigset_t stops, before;
     sigemptyset(&stops);
     for (const int number : {SIGTERM, SIGINT}) sigaddset(&stops, number);
@@ -193,8 +196,8 @@ bool await_mount(const std::string& path) {
 int serve_single_directory(ServerPlan* plan, const StartCommand& command) {
     const ServerDirectory directory(plan->host.wishes.paths[0]);
     directory.prepare(plan->variables.has_default_credentials);
-    ::unlink(new_drive_mark(directory.path).c_str());
     remember_mount(directory.path);
+    ::unlink(new_drive_mark(directory.path).c_str());
     serve_subdirectories(directory);
     Environment node = of_only_node(plan);
     print_server_summary(plan->variables);
@@ -251,7 +254,7 @@ ServerPlan plan_server(const std::vector<std::string>& directories, bool may_wai
 int run_server(const std::vector<std::string>& arguments, const std::vector<std::string>& directories) {
     ServerPlan plan = plan_server(directories, true);
     const StartCommand command{"server", arguments, process_environment(), plan.variables.files};
-    if (plan.is_single() && !await_mount(plan.host.wishes.paths[0])) return 0;
+    if (plan.is_single() && !await_mount(plan.host.wishes)) return 0;
     return plan.is_single() ? serve_single_directory(&plan, command) : serve_drives(&plan, command);
 }
 

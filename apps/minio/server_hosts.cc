@@ -119,6 +119,7 @@ DrivesHost describe_server_host(const std::vector<std::string>& arguments, const
     wishes.new_server = to_hex(random_bytes(8));
     wishes.has_default_credentials = variables.has_default_credentials;
     wishes.mixes_mounts = variables.is_in_ci;
+    wishes.system_disk_bytes_max = variables.system_disk_bytes_max;
     wishes.single_node = plain_variable(host.variables, "SANDSTORE_NODE_ID");
     if (wishes.single_node.empty()) wishes.single_node = "node-1";
     const std::string listen = plain_variable(host.variables, "SANDSTORE_LISTEN");
