@@ -398,6 +398,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
         set(tls_tests access cert contract encryption etcd_api etcd_differential etcd_grpc etcd_https fstab input paged
             etcd_migrate etcd_services host_loss mount_coherence page_login roles tls)
         sandstore_process_test(compat compat/compat_test.py)
+        sandstore_process_test(compat_drives compat/stored_drives_test.py)
         foreach(name api authorization backup clients client_safety cluster commands consistency data isolation memory
                 blocks damage disk_space directory directory_model operations protocol)
             sandstore_process_test(s3_${name} s3/${name}_test.py)
@@ -443,6 +444,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
         sandstore_process_test(s3_host_voice s3/host_voice_test.py)
         sandstore_process_test(s3_metadata_drives s3/metadata_drives_test.py)
         sandstore_process_test(s3_growing_server s3/growing_server_test.py)
+        sandstore_process_test(s3_missing_mounts s3/missing_mounts_test.py)
         sandstore_process_test(s3_auto_coding s3/auto_coding_test.py)
         sandstore_process_test(s3_lost_drives s3/lost_drives_test.py)
         sandstore_process_test(s3_restored_settings s3/restored_settings_test.py)
