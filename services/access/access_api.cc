@@ -271,7 +271,10 @@ AccessPlan put(const pb::AccessCall& call, Target target, const Directory& direc
         return refusal(kBadRequest, "expected a JSON object of at most 32 KiB");
     if (body->get("name", {}) == target.name) body->removeMember("name");  // What GET gave can be put back.
     const Directory::Record* before = directory.find(target.kind->collection, target.name);
-    Json::Value record = call.method() == "PATCH" ? before->fields : Json::Value(Json::objectValue);
+    const bool is_unstored_person = call.method() == "PATCH" && before == nullptr;
+    Json::Value record(Json::objectValue);
+    if (call.method() == "PATCH")
+        record = is_unstored_person ? unstored_person(directory, target.name) : before->fields;
     if (record.isNull()) return refusal(kConflict, "this node cannot read the record: upgrade the node");
     for (const std::string& name : body->getMemberNames()) {
         record[name] = (*body)[name];
@@ -280,7 +283,9 @@ AccessPlan put(const pb::AccessCall& call, Target target, const Directory& direc
     if (const std::optional<uint64_t> bytes = parse_size(json_string(record, "bytes").value_or("")))
         record["bytes"] = Json::UInt64{*bytes};
     problem = problem_with_record(*target.kind, record);
-    if (problem.empty() && target.kind->collection == "users") problem = keep_person(directory, target.name, &record);
+    if (problem.empty() && target.kind->collection == "users")
+        problem = is_unstored_person ? keep_identity(unstored_person(directory, target.name), &record)
+                                     : keep_person(directory, target.name, &record);
     if (problem.empty()) problem = problem_with_owner_fields(directory, record);
     if (problem.empty()) problem = problem_with_references(target, record, directory);
     if (problem.empty()) problem = problem_with_new_policy(record);
@@ -310,7 +315,13 @@ AccessPlan put(const pb::AccessCall& call, Target target, const Directory& direc
     if (replaces_key ||
         (before != nullptr && before->fields["disabled"].asBool() && !record.get("disabled", false).asBool()))
         end_sessions_of(target, directory, wall_us, &plan.change);
-    if (target.kind->collection == "users" && before == nullptr) note_user_added(directory, target.name, &plan.change);
+    if (is_unstored_person) {
+        plan.reply.set_code(kOk);
+        plan.reply.set_warning(
+            str_cat(target.name, " had expired or has never signed on, and is stored now; check the spelling"));
+    } else if (target.kind->collection == "users" && before == nullptr) {
+        note_user_added(directory, target.name, &plan.change);
+    }
     if (target.kind->collection == "policies") note_policy_changed(directory, target.name, false, &plan.change);
     return plan;
 }
@@ -366,6 +377,15 @@ AccessPlan plan(const pb::AccessCall& call, const Directory& directory, const Cl
                                                " has changed since it was read; nothing was changed"));
     }
     const bool makes = method == "POST" || method == "PUT";
+    // Keys outlast the record of a provider's user, and a sign-on stores it again, so a lock-out must not need it.
+    if (!makes && target.kind->collection == "users" && !unstored_person(directory, target.name).isNull()) {
+        if (method == "PATCH") return put(call, target, directory, key, wall_us);
+        return refusal(
+            kNotFound,
+            str_cat(
+                "no such user: ", target.name,
+                "; a provider's user who has expired can still have keys: use `sandstore user set` to disable them"));
+    }
     if (record == nullptr && !makes)
         return refusal(kNotFound, str_cat("no such ", target.kind->noun, ": ", target.name));
     if (record != nullptr && method == "POST")

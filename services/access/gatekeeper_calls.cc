@@ -233,7 +233,7 @@ void Gatekeeper::try_again(const std::shared_ptr<Call>& call, const pb::Status& 
 
 void Gatekeeper::end_call(Call& call, const pb::Status& outcome, pb::AccessReply reply) {
     --calls_;
-    reply.set_warning(std::move(call.warning));
+    if (!call.warning.empty()) reply.set_warning(std::move(call.warning));
     finish(std::move(call.pass), outcome, reply.json().size());
     call.done({}, std::move(reply));
 }

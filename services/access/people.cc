@@ -96,7 +96,10 @@ std::string person_revocation_name(std::string_view key) {
 std::string keep_person(const Directory& directory, std::string_view name, Json::Value* record) {
     const Directory::Record* stored = directory.find("users", name);
     if (stored == nullptr && is_person_name(name)) return "a provider's user is created by their first sign-on";
-    const Json::Value& before = stored == nullptr ? Json::Value::nullSingleton() : stored->fields;
+    return keep_identity(stored == nullptr ? Json::Value::nullSingleton() : stored->fields, record);
+}
+
+std::string keep_identity(const Json::Value& before, Json::Value* record) {
     for (const char* field : {"issuer", "subject", "login"}) {
         if (record->get(field, before[field]) != before[field])
             return str_cat(field, ": only the first sign-on of a provider's user sets this field");

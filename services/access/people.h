@@ -28,6 +28,7 @@ std::string person_revocation_name(std::string_view key);
 
 // Keeps the identity of the stored user in `*record`. Returns an empty string, or why the change is refused.
 std::string keep_person(const Directory& directory, std::string_view name, Json::Value* record);
+std::string keep_identity(const Json::Value& before, Json::Value* record);  // Likewise, of the user `before`.
 
 inline constexpr uint64_t kPersonLifetimeUs = uint64_t{7} * 86'400'000'000;  // Of an expiring record, from a sign-on.
 inline bool is_expiring(const Json::Value& user) {

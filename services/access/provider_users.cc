@@ -6,6 +6,7 @@
 
 #include "runtime/json/strict_json.h"
 #include "runtime/text.h"
+#include "runtime/text/percent.h"
 #include "services/access/identity_space.h"
 #include "services/access/people.h"
 #include "services/access/user_ids.h"
@@ -61,6 +62,23 @@ AccessPlan plan_provider_users_call(const pb::AccessCall& call, const Directory&
     plan.reply.set_json(json_line(json) + "\n");
     plan.subject = str_cat(call.path(), ": ", plan.change.records_size(), " users");
     return plan;
+}
+
+Json::Value unstored_person(const Directory& directory, std::string_view name) {
+    if (!is_person_name(name) || directory.find("users", name) != nullptr) return {};
+    const std::string_view provider_name = provider_in_name(name), key = name.substr(provider_name.size() + 1);
+    const Directory::Record* provider = directory.find("providers", provider_name);
+    if (provider == nullptr || directory.find_person(key) != nullptr) return {};
+    Json::Value user;
+    user["subject"] = percent_decode(key.substr(key.find(':') + 1), false).value_or("");
+    // A provider need not name its issuer. The key has a hash of it, which confirms a guess.
+    const std::string url = provider->fields["discovery_url"].asString(),
+                      base = url.substr(0, url.find("/.well-known/"));
+    for (const std::string& issuer : {provider->fields["issuer"].asString(), base, base + "/"}) {
+        user["issuer"] = issuer;
+        if (person_key(user) == key) return user;
+    }
+    return {};
 }
 
 }  // namespace sandstore

@@ -8,11 +8,19 @@
 // uid. So a removal grants nothing and takes no file from its owner, and it need not end keys and sessions.
 #pragma once
 
+#include <json/value.h>
+
+#include <string_view>
+
 #include "services/access/access_api.h"
 
 namespace sandstore {
 
 bool is_provider_users_call(const pb::AccessCall& call);
 AccessPlan plan_provider_users_call(const pb::AccessCall& call, const Directory& directory);
+
+// Returns the issuer and subject of the person who would get this name at their next sign-on, and has no record now.
+// They may still hold keys. Null: the name is nobody's, or is shortened, which hides the subject.
+Json::Value unstored_person(const Directory& directory, std::string_view name);
 
 }  // namespace sandstore

@@ -285,6 +285,25 @@ class Providers(ProviderTest):
         del before["late" * 50]["expires"]
         self.assertEqual(users()["late" * 50], before["late" * 50])
 
+    def test_a_user_without_a_record_can_be_locked_out(self):
+        self.begin_with_provider()
+        person, other = self.assume(sub="auth0|1"), self.assume(sub="other")
+        me, other_me = (self.call("GET /access/whoami", None, who(one)) for one in (person, other))
+        self.do("provider", "remove-users", "sso", "--force")  # As expiry does.
+        person.get("photos/a")
+        self.refused("can still have keys", self.root, "user", "remove", me["name"])
+        self.refused("no such user", self.root, "user", "set", "sso-00000000:other", "--disabled")
+        done = self.ask(self.root, "user", "set", me["name"], "--disabled")
+        self.assertEqual((done.returncode, b"check the spelling" in done.stderr), (0, True), done.stderr)
+        self.assert_ended(person)
+        self.assertEqual(self.refusal(sub="auth0|1"), "InvalidClientTokenId")
+        self.do("user", "set", me["name"], "--no-disabled")
+        self.assert_ended(person)
+        self.assertEqual(self.call("GET /access/whoami", None, who(self.assume(sub="auth0|1"))), me)
+        self.call(f"PATCH /access/users/{other_me['name']}", {"subject": "third"}, wanted=[400])
+        self.call(f"PATCH /access/users/{other_me['name']}", {"disabled": False})
+        self.assertEqual(self.call("GET /access/whoami", None, who(other)), other_me)
+
     def test_health_warns_long_before_the_identities_are_full(self):
         self.begin()
 
