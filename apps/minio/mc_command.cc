@@ -62,10 +62,12 @@ void mc_ready(std::string_view alias, bool only_reads) {
     const std::string check = str_cat(url, "/minio/health/cluster", only_reads ? "/read" : "");
     const auto deadline = std::chrono::steady_clock::now() + kMcReadyPatience;
     while (true) {
+        // A proxy may redirect to its login page, whose 200 says nothing about the cluster.
         const ServiceResponse answer = ServiceClient().send({.url = check,
                                                              .timeout_ms = kMcRequestTimeoutMs,
                                                              .is_direct = true,
-                                                             .skips_verification = s3::Endpoint::skips_verification});
+                                                             .skips_verification = s3::Endpoint::skips_verification,
+                                                             .is_verbatim = true});
         if (answer.code == 200) break;
         if (std::chrono::steady_clock::now() >= deadline) {
             throw std::runtime_error(str_cat(

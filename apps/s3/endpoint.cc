@@ -35,7 +35,8 @@ std::string why_of(const Reply& reply) {
     std::string why = error ? str_cat(error["Code"].text, ": ", error["Message"].text)
                             : str_cat(reply.code, " ", http_reason(reply.code));
     const std::string_view target = error["Endpoint"] ? error["Endpoint"].text : value_in(reply.headers, "location");
-    if (!target.empty()) str_append(&why, " (not following the redirect to ", target, ")");
+    // The query may have a signature, or the state of a login.
+    if (!target.empty()) str_append(&why, " (not following the redirect to ", target.substr(0, target.find('?')), ")");
     return why;
 }
 

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdlib>
+#include <cstring>
 #include <ctime>
 #include <memory>
 
@@ -102,6 +103,13 @@ std::optional<std::string> redirect_target(const ServiceRequest& request, const 
     const bool stays = is_same(CURLUPART_HOST) && (!is_same(CURLUPART_SCHEME) || is_same(CURLUPART_PORT));
     if (is_private && !stays) return std::nullopt;
     return to.part(CURLUPART_URL);
+}
+
+bool is_stray_page(const ServiceRequest& request, const ServiceResponse& response) {
+    if (request.method == "GET" || request.method == "HEAD" || response.code / 100 != 2) return false;
+    // Some frameworks give any text that type, also a plain "ok".
+    return response_header(response.headers, "content-type").starts_with("text/html") &&
+           strcasestr(response.body.c_str(), "<html") != nullptr;
 }
 
 std::string describe_failure(const ServiceResponse& response) {

@@ -45,6 +45,10 @@ uint64_t retry_after_us_in(const ServiceHeaders& headers, uint64_t wall_us);  //
 //   - Only GET and HEAD follow 301, 302 and 303, which allow a client to drop the method and the body.
 std::optional<std::string> redirect_target(const ServiceRequest& request, const ServiceResponse& response);
 
+// Whether `response`, which a redirect has led to, is a web page and not the service's acknowledgement of a body.
+// Proxies redirect to their login page with a 307, and that page responds to any request with a 200.
+bool is_stray_page(const ServiceRequest& request, const ServiceResponse& response);
+
 // Returns the failure in words: the cause if there was no response, and otherwise "HTTP status 503". It names the
 // target of a redirect, without its query.
 std::string describe_failure(const ServiceResponse& response);

@@ -343,11 +343,14 @@ ServiceResponse ServiceClient::send(const ServiceRequest& request) {
 }
 
 ServiceResponse ServiceClient::follow_redirects(ServiceRequest request) {
+    ServiceResponse redirect;
     for (int redirects = 0;; ++redirects) {
         ServiceResponse response = send_once(request);
+        if (redirects > 0 && is_stray_page(request, response)) return redirect;
         std::optional<std::string> target = redirect_target(request, response);
         if (!target || redirects == kRedirectsMax) return response;
         request.url = std::move(*target);
+        redirect = std::move(response);
     }
 }
 

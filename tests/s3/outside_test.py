@@ -57,6 +57,11 @@ class Handler(http.server.BaseHTTPRequestHandler):
         caller = self.path.split("?")[0].split("/")[1]
         self.server.agents.add(self.headers["user-agent"])
         text = self.path + body.decode("latin-1")
+        if caller == "login":
+            return self.respond(200, {"Content-Type": "text/html"}, "<!DOCTYPE html><html>Log in</html>")
+        if self.server.demands_login:
+            self.server.login_demands[caller, body] += 1
+            return self.respond(307, {"Location": "/login?state=hidden"}, "")
         marks = set() if self.command == "HEAD" else {int(one) for one in re.findall(rf"{caller}mark(\d)", text)}
         for number in marks:
             self.server.arrivals[caller, number].append(time.monotonic())
@@ -105,6 +110,8 @@ class Services(http.server.ThreadingHTTPServer):
         self.arrivals: dict[tuple[str, int], list[float]] = collections.defaultdict(list)
         self.served: set[tuple[str, int]] = set()
         self.agents: set[str | None] = set()
+        self.demands_login = False
+        self.login_demands: collections.Counter[tuple[str, bytes]] = collections.Counter()
         self.tls: ssl.SSLContext | None = None
         self.keys: list[dict[str, str]] = []
         threading.Thread(target=self.serve_forever, args=[0.02], daemon=True).start()
@@ -189,6 +196,26 @@ class Outside(AccessTest):
                 first, second, *_ = self.services.arrivals[name, number]
                 self.assertGreaterEqual(second - first, fault.pause_s, (name, fault))
         self.assertRegex(" ".join(map(str, self.services.agents)), r"^Sandstore/[\w.-]+$")
+
+    def test_a_login_page_is_no_success(self) -> None:
+        self.begin()
+        self.services.demands_login = True
+        mc = pathlib.Path(self.nodes.folder, "mc")
+        mc.symlink_to(harness.SANDSTORE)
+        ready = self.enterContext(subprocess.Popen(
+            [mc, "ready", "far"], env=harness.clean_environment(MC_HOST_far=self.services.url), stdout=subprocess.PIPE))
+        self.addCleanup(ready.kill)
+        for name in ("webhook", "audit"):
+            self.callers()[name](f"{name}mark3")
+        for name in ("webhook", "audit", "minio"):
+            wait_until(f"{name} tries again", lambda name=name: any(
+                caller == name and count > 1 for (caller, _), count in self.services.login_demands.copy().items()))
+        environment = harness.clean_environment(AWS_ENDPOINT_URL=self.services.url, AWS_EC2_METADATA_DISABLED="true",
+                                                AWS_ACCESS_KEY_ID="a", AWS_SECRET_ACCESS_KEY="b")
+        done = subprocess.run([harness.SANDSTORE, "s3", "ls"], env=environment, capture_output=True, check=False)
+        self.assertIn(b"the redirect to /login)", done.stderr)
+        self.services.demands_login = False
+        wait_until("both arrive", lambda: {("webhook", 3), ("audit", 3)} <= self.services.served)
 
     def test_the_audit_webhook_uses_the_cluster_ca_and_the_node_certificate(self) -> None:
         self.prepare(size=1)
