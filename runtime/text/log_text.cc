@@ -15,6 +15,7 @@ constexpr size_t kShareLinkBytesMin = 40;
 constexpr size_t kSessionTokenBytesMin = 64;
 constexpr size_t kSessionKeyIdBytes = 20;  // "ASIA" and 16 more (services/access/session_token.h).
 constexpr size_t kParameterNameBytesMax = 64;
+constexpr size_t kSlashedPasswordBytesMax = 160;
 
 // The ends of the parameters' names. Those of the second list count only within a query.
 constexpr std::string_view kSecretNames[] = {"signature",         "token",       "secret",    "password",
@@ -85,9 +86,13 @@ std::optional<SecretSpan> parameter_value_at(std::string_view text, size_t at) {
         return std::nullopt;
     const std::string_view bytes = start_of_value(text, at, kBareSecretBytesMin);
     // Base64 has slashes, but so has the rest of an object's key.
-    const bool is_of_signing = is_end("signature") || is_end("-token") || is_end("-key");
+    const bool is_of_signing = is_end("signature") || is_end("-token") || is_end("key");
     const size_t length = is_of_signing ? bytes.size() : std::min(bytes.size(), bytes.find('/'));
-    if (length < kBareSecretBytesMin && !is_in_query(name)) return std::nullopt;
+    if (is_in_query(name)) return SecretSpan{at, end_of_value(text, at)};
+    if (length < kBareSecretBytesMin) return std::nullopt;
+    // A hexadecimal value or a UUID has no slash, so the key goes on after it, as in token=3f9a.../part-7.parquet.
+    const size_t end = text.find_first_not_of("0123456789abcdef-", at);
+    if (!is_of_signing && end != text.npos && text[end] == '/') return SecretSpan{at, end};
     return SecretSpan{at, end_of_value(text, at)};
 }
 
@@ -100,6 +105,21 @@ std::optional<SecretSpan> share_link_at(std::string_view text, size_t at) {
     const std::string_view start = start_of_value(text, at, kShareLinkBytesMin);
     if (start.size() < kShareLinkBytesMin || start.find('/') != start.npos) return std::nullopt;
     return SecretSpan{at, end_of_value(text, at)};
+}
+
+// Half of AWS's secret keys have a slash, which people do not encode when they paste one into a URL.
+std::optional<SecretSpan> slashed_password_at(std::string_view text, size_t at) {
+    const std::string_view start = text.substr(at, kSlashedPasswordBytesMax);
+    const size_t digits = std::min(start.find_first_not_of("0123456789"), start.size());
+    const std::string_view rest = start.substr(digits);
+    if (digits > 1 && (rest.starts_with('/') || rest.starts_with("%2"))) return std::nullopt;  // A port.
+    for (size_t bytes = 0; bytes < start.size(); ++bytes) {
+        const char c = start[bytes];
+        if (c == '@' || start.substr(bytes).starts_with("%40"))
+            return bytes < kBareSecretBytesMin ? std::nullopt : std::optional(SecretSpan{at, at + bytes});
+        if (!is_word_byte(c) && c != '/' && c != '+' && c != '=' && c != '%') break;
+    }
+    return std::nullopt;
 }
 
 std::optional<SecretSpan> url_password_at(std::string_view text, size_t at) {
@@ -118,7 +138,9 @@ std::optional<SecretSpan> url_password_at(std::string_view text, size_t at) {
             password.to = start.size();
         }
     }
-    return password.to > password.from ? std::optional(password) : std::nullopt;
+    if (password.to > password.from) return password;
+    const bool has_user = password.from > at + std::string_view("C%3A").size();  // More than a drive letter.
+    return has_user ? slashed_password_at(text, password.from) : std::nullopt;
 }
 
 std::optional<SecretSpan> authorization_at(std::string_view text, size_t at) {

@@ -242,7 +242,8 @@ class RequestLog(AccessTest):
             self.addCleanup(client.close)
         for text in (f"a?X-Amz-Signature={mark}", f"a%3FSignature%3D{mark}", f"a&X-Amz-Security-Token={mark}",
                      f"https://ada:{mark}@host", f"Bearer {mark}", f"eyJhbGciOiJFUzI1NiJ9.eyJzdWIiOiIxIn0.{mark}",
-                     f"ASIA{'A' * 16}~{mark}", f"api/shared/{mark}", "\u202e\u200f\u009b\x1b[2J"):
+                     f"ASIA{'A' * 16}~{mark}", f"api/shared/{mark}", f"secret_access_key=a/{mark}",
+                     f"https://AKIA1:a/{mark}@host", "\u202e\u200f\u009b\x1b[2J"):
             quoted = urllib.parse.quote(text, safe="")
             for s3 in (self.s3, S3(self.node.s3_port, *key_of(ada))):
                 s3.ask("PUT", f"films/{text}")
@@ -311,6 +312,15 @@ class RequestLog(AccessTest):
         self.addCleanup(etcd.close)
         etcd.post("kv/txn", {"success": [{"request_put": {"key": b64(key)}} for key in (b"a", b"kept-second")]})
         self.assertRecord("--path=kept-second", **denied, path="a, kept-second")
+
+    def test_a_key_stays_readable_around_what_looks_like_a_secret(self):
+        self.begin()
+        ada = S3(self.node.s3_port, *key_of(self.user("ada", "--role=operator")))
+        ada.ask("PUT", f"films/visit_token={TRACE}/part-7.parquet")
+        self.assertRecord("--path=part-7.parquet", path="/films/visit_token=REDACTED/part-7.parquet")
+        for key in ("http://host:9000/mailboxes/of/the/team/ada@a.test", "file:/C:/People/and/their/mail/ada@a.test"):
+            ada.ask("PUT", f"films/{key}")
+            self.assertRecord(f"--path={key}", path=f"/films/{key}")
 
     def test_a_refusal_by_inode_is_found_by_its_path(self):
         self.begin()
