@@ -132,6 +132,17 @@ class Anomalies(unittest.TestCase):
         text = (files.MONITORING / "alertmanager.yml").read_text()
         self.assertEqual(text.count("equal: [cluster]"), text.count("source_matchers"))
 
+    def test_the_changes_with_which_a_series_starts_are_counted(self) -> None:
+        def changes(drive_id: str, bucket: str, values: str) -> dict[str, str]:
+            labels = f'job="sandstore",instance="host-1",drive="{drive_id}",bucket="{bucket}",change="delete"'
+            return {"series": f"sandstore_s3_bucket_object_changes_total{{{labels}}}", "values": values}
+        # The second drive is scraped for the first time, so the age of its count is unknown.
+        inputs = [changes("a", "other", "0x30"), changes("a", "cold", "_x10 5000x20"),
+                  changes("b", "other", "_x10 0x20"), changes("b", "old", "_x10 7000x20")]
+        self.run_promtool(inputs, [
+            {"expr": "sum by (bucket) (sandstore:anomaly_signal:value)", "eval_time": f"{at}m", "exp_samples": samples}
+            for at, samples in ((22, [{"labels": '{bucket="cold"}', "value": 5000}]), (40, []))])
+
     @long_running
     def test_habits_stay_quiet_and_faults_fire_within_15_minutes(self) -> None:
         # Only the first weekly clean-up has no precedent.

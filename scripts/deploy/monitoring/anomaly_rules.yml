@@ -58,9 +58,16 @@ groups:
           code=~"unavailable|deadline_exceeded|resource_exhausted|corrupted|internal|eio|enospc|edquot|eacces"}[5m])) > 0.1)
           / sum by (job) (rate(sandstore_request_duration_seconds_count{job="sandstore"}[5m]))
         labels: {signal: errors, service: native}
-      # The keys of each bucket that were deleted, and those that were overwritten, within ten minutes.
+      # The keys of each bucket that were deleted, and those that were overwritten, within ten minutes. A node exports a
+      # bucket only after its first request, and increase() misses what a series starts with, so a new series counts in
+      # full. It is new only if the node was scraped before, which the permanent bucket "other" shows.
       - record: sandstore:anomaly_signal:value
-        expr: sum by (job, bucket, change) (increase(sandstore_s3_bucket_object_changes_total{job="sandstore"}[10m])) > 0
+        expr: >-
+          sum by (job, bucket, change) (
+          (sandstore_s3_bucket_object_changes_total{job="sandstore"}
+          unless sandstore_s3_bucket_object_changes_total{job="sandstore"} offset 10m
+          and ignoring (bucket) sandstore_s3_bucket_object_changes_total{job="sandstore", bucket="other"} offset 10m)
+          or increase(sandstore_s3_bucket_object_changes_total{job="sandstore"}[10m])) > 0
         labels: {signal: changes}
       # How many times slower a drive is than the median of at least three.
       - record: node:sandstore_drive_seconds:mean5m
