@@ -48,8 +48,9 @@ Task<Json> FileSearch::run() {
         Json query = request_.lists_unread ? Json::parse(kUnreadFilesQuery) : key_prefix_query("");
         ranking = co_await rank_by_query(call_, &views_, std::move(query), Json(), count);
     } else {
-        ranking = co_await rank_by_query(call_, &views_, all_words_query(request_.query),
-                                         word_forms_query(request_.query), count);
+        // Programs rely on `words_only` for exact matches alone. A preview marks the other forms too.
+        Json forms = request_.words_only && !request_.is_preview ? Json() : word_forms_query(request_.query);
+        ranking = co_await rank_by_query(call_, &views_, all_words_query(request_.query), std::move(forms), count);
     }
     co_await add_hits(std::move(ranking));
     response_.add("incomplete", std::ranges::any_of(views_, &IndexView::is_incomplete));

@@ -82,18 +82,28 @@ std::vector<std::string> query_terms_of(std::string_view text) {
     return terms;
 }
 
+// As "+" and "&", which the simple syntax passes over. A query for one alone matches nothing.
+bool is_only_punctuation(std::string_view term) {
+    return std::ranges::all_of(term, [](unsigned char letter) { return std::ispunct(letter) != 0; });
+}
+
 // For "*voice" and "*0417*", which the simple syntax lacks. Null for any other term.
 Json word_part_query(std::string_view term) {
-    if (!term.starts_with('*') || term.find_first_not_of('*') == term.npos || term.find_first_of("\"|()~") != term.npos)
-        return {};
+    if (!term.starts_with('*') || is_only_punctuation(term) || term.find_first_of("\"|()~") != term.npos) return {};
     std::string pattern;
     for (const char letter : term) {
         if (letter != '*' && std::ispunct(static_cast<unsigned char>(letter)) != 0) pattern += '\\';
         pattern += letter;
     }
     Json query;
-    query["query_string"] =
+    Json& choices = query["bool"]["should"];
+    choices.push(Json())["query_string"] =
         Json::object({{"query", pattern}, {"fields", Json::parse(kSearchedFields)}, {"lenient", true}});
+    // A pattern matches within one term. "*.log", "*2024-0417" and Chinese are divided into terms, as in release 0.6.
+    choices.push(words_query(term, "and"));
+    const size_t start = term.find_first_not_of('*');
+    const std::string_view inner = term.substr(start, term.find_last_not_of('*') + 1 - start);
+    if (term.ends_with('*')) choices.push(words_query(str_cat("\"", inner, "\""), "and"));
     return query;
 }
 
@@ -111,7 +121,7 @@ Json query_of_terms(const std::vector<std::string>& terms) {
     bool is_choice = false;
     for (const std::string& term : terms) {
         is_choice = is_choice || term == "|";
-        if (term == "|") continue;
+        if (is_only_punctuation(term)) continue;
         Json next = part_query(term);
         if (next.is_null()) {
             next = words_query(term, "and");
