@@ -7,6 +7,9 @@
 #include <set>
 #include <span>
 #include <stdexcept>
+#include <string>
+#include <utility>
+#include <vector>
 
 #include "apps/common/client_flags.h"
 #include "apps/search_command/commands.h"
@@ -29,7 +32,7 @@ DEFINE_string(search_type, "", "search only files with these extensions, comma s
 DEFINE_string(search_since, "",
               "search only files modified at or after this time (UTC): 2026-03-01, yesterday or now-7d");
 DEFINE_string(search_before, "", "search only files modified before this time");
-DEFINE_bool(search_words, false, "rank only by words, also in semantic indices");
+DEFINE_bool(search_words, false, "find only exact matches: no other forms of the words, and nothing by meaning");
 DEFINE_bool(search_unread, false, "list the files that were not fully read, in place of a search");
 DEFINE_bool(search_paths_only, false, "print only the path of each hit");
 
@@ -112,6 +115,32 @@ search::Json filters_from_flags() {
     return filters;
 }
 
+// Keeps one hit of each mailbox, and asks for further pages, so that its messages displace no files from the list.
+void keep_distinct_paths(SearchEndpoint& endpoint, const std::string& route, search::Json body, search::Json* hits) {
+    constexpr size_t kPathPageHits = 1000;
+    constexpr size_t kPathHitsMax = 10'000;  // The server's limit on `from` plus `size`.
+    std::set<std::pair<std::string, std::string>> seen;
+    search::Json kept = search::Json::array();
+    size_t from = 0;
+    for (size_t size = FLAGS_search_limit;; size = std::min(kPathPageHits, kPathHitsMax - from)) {
+        if (from != 0) {
+            body["from"] = from;
+            body["size"] = size;
+            *hits = endpoint.call("POST", route, body).get("hits");
+        }
+        const std::vector<search::Json>& page = hits->get("hits").items();
+        for (size_t at = 0; at < page.size() && kept.items().size() < FLAGS_search_limit; ++at, ++from) {
+            const search::Json& source = page[at].get("_source");
+            const bool is_new = seen.emplace(source.get("bucket").text(), source.get("path").text()).second;
+            if (is_new || page[at].find("message") == nullptr) kept.push(page[at]);
+        }
+        if (page.size() < size || kept.items().size() == FLAGS_search_limit || from == kPathHitsMax) break;
+    }
+    search::Json& total = (*hits)["total"]["value"];
+    total = total.as_int64("total") - static_cast<int64_t>(from - kept.items().size());
+    (*hits)["hits"] = std::move(kept);
+}
+
 // The response has only `sources` if the node is of an earlier release.
 search::Json search_attached_files(SearchEndpoint& endpoint, const std::string& words) {
     search::Json body = filters_from_flags();
@@ -122,7 +151,11 @@ search::Json search_attached_files(SearchEndpoint& endpoint, const std::string& 
     if (!FLAGS_json) body.add("marks", search::Json::array({kMatchStart, kMatchEnd}));
     const std::string indices = search::percent_encode(FLAGS_search_index);
     try {
-        return endpoint.call("POST", str_cat(indices.empty() ? "" : "/", indices, "/_file_search"), body);
+        const std::string route = str_cat(indices.empty() ? "" : "/", indices, "/_file_search");
+        search::Json response = endpoint.call("POST", route, body);
+        if (FLAGS_search_paths_only && !FLAGS_json && response.find("hits") != nullptr)
+            keep_distinct_paths(endpoint, route, std::move(body), &response["hits"]);
+        return response;
     } catch (const UnknownRoute&) {
         print_search_notice("searched by words only: the node runs an earlier release");
         return endpoint.call("GET", "/_sources/" + indices);
@@ -296,12 +329,7 @@ int search_command(int argc, char** argv) {
     if (FLAGS_json) {
         std::fputs(found.dump(true).c_str(), stdout);
     } else {
-        std::set<std::string> mailboxes;  // A list of paths has each once.
-        for (const search::Json& hit : hits) {
-            const bool is_attached = std::ranges::count(attached, hit.get("_index").text()) > 0;
-            if (mailboxes.insert(location_of_hit(hit, is_attached)).second || !FLAGS_search_paths_only || !has_all_hits)
-                print_hit(hit, is_attached);
-        }
+        for (const search::Json& hit : hits) print_hit(hit, std::ranges::count(attached, hit.get("_index").text()) > 0);
         std::fflush(stdout);
         if (hits.empty()) std::fputs("sandstore search: no hits\n", stderr);
         if (!hits.empty() && hits[0].get("match") == "similar")
