@@ -116,6 +116,7 @@ class SourceJob {
     std::string extraction_error_;
     std::map<std::string, Pending> pending_;  // By key,
     int64_t queued_ms_ = 0;                   // with all from before this time.
+    uint64_t ocr_began_us_ = 0;               // Since then, some file has always awaited OCR. 0: none does.
     ConditionVariable round_ended_;
     std::string recognized_after_;  // The key up to which the files that await OCR have been queued.
     // A document passes from each queue to the next, so that neither OCR nor a failing server delays any other.

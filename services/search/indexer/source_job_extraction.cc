@@ -13,6 +13,8 @@ namespace sandstore::search {
 namespace {
 
 constexpr size_t kQueuedExtractionsMax = 20'000;  // With those that are set aside.
+// OCR has a low priority and can take days. It holds back the lag, and all who wait for that, only for so long.
+constexpr uint64_t kOcrLagUsMax = 60'000'000;
 
 }  // namespace
 
@@ -33,6 +35,7 @@ Task<> SourceJob::keep_extracting() {
                 queued_listed_writes = has_new ? UINT64_MAX : listed_writes;
             }
             if (has_pending_) co_await queue_scans();
+            if (!has_pending_) ocr_began_us_ = 0;
             extraction_error_.clear();
             for (const std::string& failure :
                  {extractions_.failure(), recognitions_.failure(), sent_.failure(), mailboxes_.failure()}) {
@@ -67,7 +70,7 @@ Task<bool> SourceJob::queue_pending() {
     bool has_new = false;
     const int64_t covered_ms = listed_ms_;
     int64_t complete_ms = covered_ms;
-    const bool had_scans = co_await has_scans();
+    bool awaits_ocr = co_await has_scans();
     std::map<std::string, Pending> found;
     std::string after;
     do {
@@ -79,7 +82,11 @@ Task<bool> SourceJob::queue_pending() {
             const bool is_new = known.document.stamp != document.stamp;
             known.document = document;
             found.emplace(document.key, known);
-            complete_ms = std::min(complete_ms, known.since_ms);
+            if (index_.extractors.ocr != nullptr && has_fact(document.facts, kMailboxScansFact)) {
+                awaits_ocr = true;
+            } else {
+                complete_ms = std::min(complete_ms, known.since_ms);
+            }
             if (index_.splits_mailboxes && has_fact(document.facts, kMailboxFact)) {
                 if (is_new || !mailboxes_.contains(document.key)) mailboxes_.add(document.key);
                 continue;
@@ -90,10 +97,11 @@ Task<bool> SourceJob::queue_pending() {
         }
     } while (!after.empty() && first.waiting() < AttachedIndex::kPageEntries && found.size() < kQueuedExtractionsMax);
     pending_ = std::move(found);
-    if (!after.empty() || had_scans) co_return has_new;
-    // A document may have moved between the two lists.
-    const bool has_more = co_await has_scans();
-    if (has_more) co_return has_new;
+    if (!after.empty()) co_return has_new;
+    if (!awaits_ocr) awaits_ocr = co_await has_scans();  // A document may have moved between the two lists.
+    const uint64_t now_us = shared_.router.now_us();
+    if (!awaits_ocr || ocr_began_us_ == 0) ocr_began_us_ = awaits_ocr ? now_us : 0;
+    if (awaits_ocr && now_us < ocr_began_us_ + kOcrLagUsMax) co_return has_new;
     queued_ms_ = covered_ms;
     extracted_ms_ = std::max(extracted_ms_, complete_ms);
     co_return has_new;
