@@ -46,6 +46,14 @@ bool has_mail_signature(std::string_view head, std::string_view /*extension*/) {
     return (has_sender && has_mail_field) || (is_mailbox && has_program_field);
 }
 
+// A separator's time has seconds or a year, unlike that in a sentence such as "From 9:00 to 17:00".
+bool has_separator_time(std::string_view line) {
+    std::string shape(line);
+    std::ranges::replace_if(
+        shape, [](unsigned char letter) { return std::isdigit(letter) != 0; }, '0');
+    return shape.find("0:00:00") != shape.npos || (shape.find("0:0") != shape.npos && shape.find("0000") != shape.npos);
+}
+
 bool has_image_signature(std::string_view head, std::string_view /*extension*/) {
     return is_image(head);
 }
@@ -105,7 +113,7 @@ bool starts_with_separator(std::string_view bytes) {
     const size_t end = bytes.substr(0, kSeparatorBytesMax).find('\n');
     if (end == bytes.npos) return false;
     const std::string_view sender = bytes.substr(5, end - 5);  // With a time. Thunderbird may leave out both.
-    return (sender.find(':') != sender.npos || sender.find_first_not_of("- \r") == sender.npos) &&
+    return (has_separator_time(sender) || sender.find_first_not_of("- \r") == sender.npos) &&
            is_mail_header(bytes.substr(end + 1, kSeparatorBytesMax));
 }
 
