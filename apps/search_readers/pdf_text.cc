@@ -59,6 +59,43 @@ std::vector<size_t> words_and_pairs(std::string_view text) {
     return hashes;
 }
 
+// Poppler divides a spaced-out heading or a steep watermark into its letters. Returns each such run as one word.
+std::string joined_letters(std::string_view drawn) {
+    constexpr size_t kSpacedLettersMin = 4;
+    const auto is_letter = [](std::string_view word) {
+        const auto first = static_cast<unsigned char>(word[0]);
+        const bool has_two_bytes = first >= 0xC3 && first < 0xE0;  // As in the alphabets of Europe.
+        return word.size() == 1 ? std::isalpha(first) != 0 : word.size() == 2 && has_two_bytes;
+    };
+    std::string joined;
+    std::string run;
+    size_t letters = 0;
+    const auto end_run = [&] {
+        if (letters >= kSpacedLettersMin) str_append(&joined, run, "\n");
+        run.clear();
+        letters = 0;
+    };
+    // A run is a part of one line, or has a line for each letter.
+    for (bool was_alone = false; !drawn.empty();) {
+        std::string_view line = search::take_line(&drawn);
+        const bool is_alone = !line.empty() && is_letter(line);
+        if (!is_alone || !was_alone) end_run();
+        was_alone = is_alone;
+        while (!line.empty()) {
+            const std::string_view word = line.substr(0, line.find(' '));
+            line.remove_prefix(std::min(word.size() + 1, line.size()));
+            if (word.empty() || !is_letter(word)) {
+                end_run();
+                continue;
+            }
+            run += word;
+            ++letters;
+        }
+    }
+    end_run();
+    return joined;
+}
+
 std::string combine_pages(std::string_view read, std::string_view drawn) {
     const std::string page = with_hyphens_restored(read, drawn);
     const std::vector<size_t> hashes = words_and_pairs(page);
@@ -80,7 +117,9 @@ std::string combine_pdf_texts(std::string_view read, std::string_view drawn) {
     std::string text;
     while (!read.empty()) {
         const std::string_view page = take_page(&read);
-        str_append(&text, combine_pages(page, take_page(&drawn)), "\f");
+        const std::string_view drawn_page = take_page(&drawn);
+        const std::string joined = joined_letters(drawn_page);
+        str_append(&text, combine_pages(page, drawn_page), joined.empty() ? "" : "\n", joined, "\f");
     }
     return text;
 }

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "runtime/text.h"
+#include "search/base/values.h"
 
 namespace sandstore::search {
 namespace {
@@ -88,12 +89,60 @@ std::string date_field(char letter, size_t count, std::chrono::sys_days day, int
     return padded(letter == 'n' ? second / 60 % 60 : second % 60);
 }
 
+// Passes over the sections whose condition `number` fails, as in [<=9999999]###-####;(###) ###-####.
+std::string_view from_section_of(double number, std::string_view code) {
+    while (true) {
+        const std::string_view section = code.substr(0, code.find(';'));
+        const size_t start = std::min({section.find("[<"), section.find("[>"), section.find("[=")});
+        if (start == section.npos || section.size() == code.size()) return code;
+        const std::string_view condition = section.substr(start + 1, section.find(']', start) - start - 1);
+        const std::string_view relation = condition.substr(0, condition.find_first_not_of("<>="));
+        const double bound = parse_double(condition.substr(relation.size())).value_or(0);
+        if (relation.find(number < bound ? '<' : number > bound ? '>' : '=') != relation.npos) return code;
+        code.remove_prefix(section.size() + 1);
+    }
+}
+
+// `denominator` is "16", or has a "?" for each digit that it may have.
+std::string displayed_fraction(double number, std::string_view denominator, bool has_whole_part) {
+    constexpr size_t kDenominatorDigitsMax = 3;
+    const size_t digits = std::min(denominator.find_first_not_of("?#0123456789"), denominator.size());
+    if (digits == 0 || digits > kDenominatorDigitsMax) return "";
+    const double whole = has_whole_part ? std::floor(number) : 0;
+    const double rest = number - whole;
+    const auto error = [rest](int64_t parts) {
+        return std::abs(rest - std::round(rest * static_cast<double>(parts)) / static_cast<double>(parts));
+    };
+    int64_t best = parse_int64(denominator.substr(0, digits)).value_or(0);
+    if (best == 0) {
+        best = 1;
+        for (int64_t parts = 2, end = std::llround(std::pow(10, digits)); parts < end; ++parts) {
+            if (error(parts) < error(best)) best = parts;
+        }
+    }
+    const std::string fraction = str_format("%.0f/", std::round(rest * static_cast<double>(best))) + str_cat(best);
+    return best == 1 ? "" : whole == 0 ? fraction : str_format("%.0f ", whole) + fraction;
+}
+
 }  // namespace
+
+std::string displayed_exponent_or_fraction(double number, std::string_view code) {
+    code = code.substr(0, std::min(code.find(';'), kFormatCodeBytesMax));
+    if (!std::isfinite(number)) return "";
+    if (const size_t exponent = code.find("0E+0"); exponent != code.npos) {
+        const size_t point = code.find('.');
+        return str_format("%.*E", static_cast<int>(point < exponent ? exponent - point : 0), number);
+    }
+    const size_t slash = code.find("?/");
+    if (slash == code.npos) return "";
+    return displayed_fraction(std::abs(number), code.substr(slash + 2), code.find(' ') < slash);
+}
 
 std::string displayed_date(double number, std::string_view code, bool counts_days_from_1904) {
     using namespace std::chrono;
     code = code.substr(0, std::min(code.find(';'), kFormatCodeBytesMax));
-    if (!CellFormat(code).is_date || !(number >= 0 && number <= kSerialDaysMax)) return "";
+    const bool is_date = CellFormat(code).is_date || code.starts_with("[h") || code.starts_with("mmm");
+    if (!is_date || !(number >= 0 && number <= kSerialDaysMax)) return "";
     const int64_t total = std::llround(number * kSecondsPerSerialDay);
     const int64_t second = total % kSecondsPerSerialDay;
     const sys_days day =
@@ -129,7 +178,7 @@ std::string displayed_date(double number, std::string_view code, bool counts_day
 }
 
 std::string formatted_number(double number, std::string_view code, bool counts_days_from_1904) {
-    const CellFormat format(code.substr(0, kFormatCodeBytesMax));
+    const CellFormat format(from_section_of(number, code.substr(0, kFormatCodeBytesMax)));
     if (format.is_date && number >= 0 && number <= kSerialDaysMax) return formatted_date(number, counts_days_from_1904);
     if (format.is_date || format.is_plain || format.digits.empty())  // Long whole numbers are often identifiers.
         return str_format(std::abs(number) >= 1e15 && std::abs(number) < 1e21 ? "%.0f" : "%.15g", number);

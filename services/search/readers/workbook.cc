@@ -19,6 +19,8 @@ std::map<int64_t, std::string> built_in_formats() {
                                               {9, "0%"},        {10, "0.00%"},   {37, "#,##0"}, {38, "#,##0"},
                                               {39, "#,##0.00"}, {40, "#,##0.00"}};
     formats.insert({{11, "0.00E+00"},
+                    {12, "# ?/?"},
+                    {13, "# ?\?/?\?"},
                     {14, "m/d/yyyy"},
                     {15, "d-mmm-yy"},
                     {16, "d-mmm"},
@@ -153,6 +155,8 @@ class WorkbookReader {
             if (!shown.starts_with(date)) reading_.add_aside(date);
             return;
         }
+        if (const std::string other = displayed_exponent_or_fraction(number, code); !other.empty())
+            reading_.add_aside(other);
         if (code.find_first_of("0#") == code.npos) return;
         if (const std::string plain = formatted_number(number, "", false); plain != shown) reading_.add_aside(plain);
     }
