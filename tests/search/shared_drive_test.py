@@ -1,10 +1,13 @@
 """File search on a drive that many people share: permissions in the query, mailboxes, scans and unread files."""
 import json
+import os
 import pathlib
 import shutil
+import signal
 import struct
 import subprocess
 import tempfile
+import time
 import unittest
 import zlib
 
@@ -207,6 +210,29 @@ class SharedDrive(AccessTest):
         self.settle()
         self.assertEqual(self.versions(), {})
 
+    def test_queries_of_release_0_6_keep_their_hits(self) -> None:
+        self.begin({"2024.log": "invoice INV-2024-0417 計画書".encode(), "many": b"invoices", "late": b"numbers",
+                    "Inbox": b"".join(message(f"number {number}", "a") for number in range(30))})
+        for query in "*.log", "*2024-0417", "*INV-2024*", "*計画*", "*.log + invoice", "*voic* -*ces &":
+            self.assertEqual(self.found(query), ["2024.log"], query)
+        self.assertEqual(self.do("search", "-l", "--words", "invoice"), "/d/2024.log\n")
+        self.assertEqual(self.do("search", "-l", "--limit=2", "number"), "/d/Inbox\n/d/late\n")
+
+    def test_a_sentence_with_a_time_starts_no_message(self) -> None:
+        self.begin({"Inbox": message("hours", "open\nFrom 9:00 to 17:00\nPlace: boathouse") + message("next", "a")})
+        self.assertEqual(self.found("open boathouse"), ["hours"])
+
+    def test_cells_are_found_as_excel_shows_them(self) -> None:
+        cells = [("[&lt;=9999999]###-####;(###) ###-####", 4445556666, "444-555-6666"), ("[h]:mm", 1.55, "37:12"),
+                 ("[&lt;=9999999]###-####;(###) ###-####", 7778888, "777-8888"), ("mmmm", 45366, "march"),
+                 ("0.00E+00", 12345678, "1.23E+07"), ("# ?/?", 2.75, '"2 3/4"'), ("# ??/16", 0.5, "8/16")]
+        self.begin({f"{number}.xlsx": archive({
+            "xl/workbook.xml": "<a/>", "xl/worksheets/a.xml": f"<a><c><v>{value}</v></c></a>",
+            "xl/styles.xml": f"<a><numFmt numFmtId='200' formatCode='{code}'/><xf numFmtId='200'/></a>"})
+            for number, (code, value, _) in enumerate(cells)})
+        for number, (_, _, shown) in enumerate(cells):
+            self.assertEqual(self.found(shown), [f"{number}.xlsx"], shown)
+
     @unittest.skipUnless(can_mount(), "needs /dev/fuse, and root")
     def test_appending_a_message_costs_one_message(self) -> None:
         self.begin({"Inbox": b"".join(message(f"number {number}", f"word{number}") for number in range(9))})
@@ -268,6 +294,7 @@ class SharedDrive(AccessTest):
         self.begin({
             "wrapped.pdf": typed_pdf(lines("pay our invoice INV-2024-", "0417 with the docu-", "mentation")),
             "tilted.pdf": typed_pdf(lines(sentence, "and asked for more", matrix="0.9994 0.0349 -0.0349 0.9994")),
+            "spaced.pdf": typed_pdf("9 Tc " + lines("CONFIDENTIAL", size=20) + " 0 Tc " + lines("", "", "", "a text")),
             "stamped.pdf": typed_pdf(scanned("Harbour") + stamp),
             "layer.pdf": typed_pdf(scanned("Harbour") + "3 Tr " + lines("Harbour")),
             "damaged.pdf": typed_pdf(lines("first"), "junk", lines("third")).replace(b"/Length 4>>",
@@ -279,6 +306,7 @@ class SharedDrive(AccessTest):
             **{"search-ocr": "off"})
         self.assertEqual(self.found('INV-2024-0417 "the documentation"'), ["wrapped.pdf"])
         self.assertEqual(self.found(f'"{sentence} and asked"'), ["tilted.pdf"])
+        self.assertEqual(self.found("confidential"), ["spaced.pdf"])
         self.assertEqual(self.unread(), {"stamped.pdf": ["scan"], "damaged.pdf": ["damaged_page"],
                                          "outline.pdf": ["scan"], "long.eml": ["scan", "truncated"]})
         self.assertEqual(self.response["unread_reasons"], {"damaged_page": 1, "scan": 3, "truncated": 1})
@@ -292,12 +320,34 @@ class SharedDrive(AccessTest):
                    **{"search-ocr": "off"})
         self.assertEqual(self.unread(), dict.fromkeys(["scan.pdf", "photo.png", "blank.pdf", "Inbox"], ["scan"]))
         self.restart(**{"search-ocr": "eng"})
+        wait_until("OCR has ended", lambda: ["ocr_pending"] not in self.unread().values())
         self.assertEqual(sorted(self.found("harbour | lighthouse | anchorage")), ["fax", "photo.png", "scan.pdf"])
         self.assertEqual(self.unread(), {"blank.pdf": ["illegible"]})
         self.restart(**{"search-ocr": "off"})
         self.change("mv @photo.png @moved.png", "chmod 600 @scan.pdf @Inbox")
         self.settle()
         self.assertEqual(sorted(self.found("harbour | lighthouse | anchorage")), ["fax", "moved.png", "scan.pdf"])
+
+    @unittest.skipUnless(HAS_POPPLER and shutil.which("tesseract"), "needs poppler-utils and tesseract-ocr")
+    def test_stalled_ocr_holds_up_no_other_file(self) -> None:
+        self.begin({})
+        threads = pathlib.Path(f"/proc/{self.nodes.nodes[0].child.pid}/task")
+        self.do("fs", "put", "-", "/d/scan.pdf", content=typed_pdf(*[scanned("Harbour")] * 30))
+
+        def recognizers() -> list[int]:
+            return [int(pid) for children in threads.glob("*/children") for pid in children.read_text().split()
+                    if b"tesseract" in pathlib.Path(f"/proc/{pid}/cmdline").read_bytes()]
+
+        os.kill(wait_until("Tesseract runs", recognizers)[0], signal.SIGSTOP)
+        self.do("fs", "put", "-", "/d/late.docx", content=word("<w:t>whimbrel</w:t>"))
+        late = time.monotonic()
+        wait_until("the other file is found", lambda: self.found("whimbrel"))
+        wait_until("the lag leaves out OCR", seconds=110, happened=lambda: (
+            self.admin.ok("GET", "/_sources/d")["sources"][0]["lag_ms"] < 5000 and time.monotonic() > late + 6))
+        self.settle()
+        self.assertEqual(self.unread(), {"scan.pdf": ["ocr_pending"]})
+        for pid in recognizers():
+            os.kill(pid, signal.SIGKILL)
 
     @unittest.skipIf(SANITIZED, "a sanitizer aborts the reader at its memory limit")
     def test_a_document_is_read_again_with_more_memory(self) -> None:
