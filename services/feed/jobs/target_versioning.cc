@@ -25,12 +25,6 @@ struct BucketSetting {
     std::string transition_minimum = {};  // AWS resets it with every PutBucketLifecycleConfiguration.
 };
 
-bool is_lasting(const RemoteRefusal& refusal) {
-    constexpr int kRequestTimeout = 408, kTooManyRequests = 429;
-    if (refusal.code == kRequestTimeout || refusal.code == kTooManyRequests) return false;
-    return refusal.code < s3::kInternalError.http || refusal.code == s3::kNotImplemented.http;
-}
-
 Task<BucketSetting> get_setting(RemoteBucket& target, std::string name, std::string root) {
     const RemoteRequest request{"GET", std::nullopt, {{name, ""}}};
     BucketSetting setting;
@@ -39,7 +33,7 @@ Task<BucketSetting> get_setting(RemoteBucket& target, std::string name, std::str
         if (!response.body.empty()) setting.document = s3::Element::parse(response.body, root);
         setting.transition_minimum = value_in(response.headers, kTransitionMinimum);
     } catch (const RemoteRefusal& refusal) {
-        if (!is_lasting(refusal)) throw;
+        if (refusal.is_transient()) throw;
         if (refusal.code != s3::kNoSuchKey.http) setting.refusal = refusal.what();
     } catch (const cluster::Error&) {  // A service that does not know the subresource may list the bucket.
         setting.refusal = str_cat("the target responds without a ", root);
@@ -54,7 +48,7 @@ Task<std::string> put_setting(RemoteBucket& target, std::string name, std::strin
     try {
         co_await target.call(request);
     } catch (const RemoteRefusal& refusal) {
-        if (!is_lasting(refusal)) throw;
+        if (refusal.is_transient()) throw;
         co_return refusal.what();
     }
     co_return "";
