@@ -34,7 +34,9 @@ def lineage_of(site: Site, path: str) -> str:
 
 class Targets(S3Test):
     def setUp(self) -> None:
-        self.first = start_with_s3(self.cluster(size=1))
+        self.first = self.cluster(size=1)
+        self.first.nodes[0].flags["debug-faults"] = "true"
+        start_with_s3(self.first)
         self.a = Site(self.first.nodes[0].s3_port)
         if PROGRAM:
             folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="sandstore-target-")))
@@ -198,6 +200,57 @@ class Targets(S3Test):
         self.b.s3.ok("DELETE", "photos/other")
         self.b.s3.put("photos/other", b"from B")
         self.assertEqual(lineage_of(self.b, "photos/other"), "successor")
+
+    @unittest.skipIf(PROGRAM, "only Sandstore runs a rule")
+    def test_switching_back_loses_no_write_after_a_clock_step(self) -> None:
+        for key in "both", "deleted":
+            self.a.s3.put(f"photos/{key}", b"from A")
+        self.add("photos", "--keep-versions=0")
+        self.a.do("replicate", "status", "photos", "--wait=2m")
+        self.a.do("replicate", "pause", "photos")
+        for key in "both", "deleted":
+            self.b.s3.ok("DELETE", f"photos/{key}")  # That ends the key's lineage.
+        self.b.s3.put("photos/both", b"from B")
+        self.first.set_faults(self.first.nodes[0].node_id, wall_clock_offset_ms=-120_000)
+        for key in "both", "new":
+            self.a.s3.put(f"photos/{key}", b"late")
+        self.b.do("replicate", "add", "back", "s3://photos", *self.a.as_target("photos"), "--keep-versions=0",
+                  "--delete-delay=1s")
+        self.prune_back()
+        self.assertEqual(self.a.contents("photos"), {"both": b"late", "new": b"late", "deleted": b"from A"})
+
+    @unittest.skipIf(PROGRAM, "only Sandstore runs a rule")
+    def test_switching_back_loses_no_file_to_an_outdated_report(self) -> None:
+        fs = self.first.fs
+        fs("mkdir", "-p", "/d/sub", "/outside")
+        for name in "both", "new":
+            self.first.put(f"/outside/{name}", b"never sent")
+        self.first.put("/d/changed", b"from A")
+        self.a.s3.serve("files", "/d")
+        self.add("photos", "--keep-versions=0", source=":/d")
+        self.a.do("replicate", "status", "photos", "--wait=2m")
+        self.a.do("replicate", "pause", "photos")
+        self.b.s3.put("photos/changed", b"from B")
+        self.b.do("replicate", "add", "back", "s3://photos", *self.a.as_target("files"), "--delete-delay=1s")
+        self.b.await_feed("back", in_sync=True)
+        self.a.do("replicate", "rm", "photos")  # A gives no further report, as after hundreds of changes.
+        fs("mv", "/outside", "/d/sub/moved")
+        self.b.s3.put("photos/sub/moved/both", b"from B")
+        self.prune_back()
+        self.assertEqual(self.a.contents("files"),
+                         {"changed": b"from B", "sub/moved/both": b"never sent", "sub/moved/new": b"never sent"})
+        self.b.await_feed("back", set_aside=1, held_deletes=1)
+
+    def prune_back(self) -> None:
+        """Returns when the scan has ended, and its deletes are done or held."""
+        def has_ended() -> bool:
+            status = self.b.feed("back")
+            return bool(status["verified_at_ms"] > before and status["pending_deletes"] == status["held_deletes"])
+
+        harness.wait_until("the first scan ends", lambda: self.b.feed("back")["verified_at_ms"])
+        before = self.b.feed("back")["verified_at_ms"]
+        self.b.do("replicate", "prune", "back")
+        harness.wait_until("the prune ends", has_ended)
 
 
 if __name__ == "__main__":

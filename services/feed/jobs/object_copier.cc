@@ -51,8 +51,7 @@ Task<bool> ObjectCopier::is_settled(const SourceObject& object, const Replica& r
     const bool needs_stamp = (rule_.deletes && replica.stamp.rule != rule_id_of(running_.job.name)) ||
                              (difference.has_read_data && object.stamp.rule.empty() && !object.is_source_of(replica));
     if (difference.kind != ObjectDifference::Kind::kNone || needs_stamp) co_return false;
-    bool needs_row = difference.has_read_data;
-    if (!needs_row) needs_row = co_await guard_.needs_record_of_equality(object, replica);
+    const bool needs_row = difference.has_read_data || guard_.needs_record_of_equality(object, replica);
     pair = {etag_of(object.version), replica.etag, pair.stamp, object.is_source_of(replica), rule_.generation};
     if (needs_row) co_await comparer_.verified().store(replica.key, pair);
     co_return true;

@@ -313,7 +313,9 @@ Task<std::string> RemoteBucket::probe_origin(bool asks_for_sent) {
     has_failed_ = false;
     clock_us_ = s3::parse_http_time(value_in(response.headers, "date")).value_or(site_.router.wall_us());
     absence_.clear();
-    if (const std::string_view sent = value_in(response.headers, kSentHeader); !sent.empty()) sent_ = sent;
+    const std::string_view sent = value_in(response.headers, kSentHeader);
+    if (!sent.empty()) sent_ = sent;
+    if (asks_for_sent) is_sent_current_ = !sent.empty();
     co_return std::string(value_in(response.headers, kPlacesHeader));
 }
 

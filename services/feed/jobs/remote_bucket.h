@@ -91,6 +91,8 @@ class RemoteBucket {
     void accept_successor() { accepts_successor_ = true; }
     const std::string& sent() const { return sent_; }  // See sent_objects.h.
     uint64_t clock_us() const { return clock_us_; }    // The target's time at the last probe, in whole seconds.
+    // False if sent() is from an earlier probe than the last one that has asked for it.
+    bool is_sent_current() const { return is_sent_current_; }
     // Whether its settings say so, and the last write has not shown otherwise by creating no version.
     bool keeps_versions() const { return has_versioning_ && !has_written_without_version_; }
     void note_versioning(bool is_enabled);
@@ -136,6 +138,7 @@ class RemoteBucket {
     uint64_t link_free_us_ = 0;
     uint64_t full_until_us_ = 0;
     std::string sent_ = rule_.target_sent;
+    bool is_sent_current_ = false;
 };
 
 }  // namespace sandstore::feed

@@ -101,6 +101,14 @@ Task<bool> ReplicaGuard::has_reached_source(const Replica& replica) {
     co_return !is_later;
 }
 
+// A directory may have been renamed at the target since its last report, which keeps the files' times.
+Task<bool> ReplicaGuard::has_reached_source_by_new_report(const Replica& replica) {
+    const bool was_sent = co_await has_reached_source(replica);
+    if (!was_sent) co_return false;
+    co_await running_.target.probe(true);
+    co_return co_await has_reached_source(replica);
+}
+
 // The source once had the target's object, and a client has replaced it there, so no write is lost. Without a lineage
 // the proof is a record from the past, and a source that looks older may have been restored since.
 Task<bool> ReplicaGuard::is_ancestor(const SourceObject& object, const Replica& replica,
@@ -116,10 +124,11 @@ Task<bool> ReplicaGuard::is_ancestor(const SourceObject& object, const Replica& 
         co_return false;
     // No client has written the source's object, which is a replica itself.
     if (!object.stamp.rule.empty()) co_return false;
-    const bool was_sent = co_await has_reached_source(replica);
+    // The target's report rests on its clock and may be outdated, so it never suffices to destroy a write.
+    if (!running_.keeps_versions) co_return false;
+    const bool was_sent = co_await has_reached_source_by_new_report(replica);
     if (!was_sent) co_return false;
-    co_await running_.target.probe(true);  // A directory may have been renamed there since, which keeps files' times.
-    co_return co_await has_reached_source(replica);
+    co_return co_await stays_as_version(replica);
 }
 
 // If the target has had the source's data under this key, a client has replaced it there on purpose. A record in the
@@ -183,13 +192,10 @@ Task<> ReplicaGuard::demand_replaceable(const SourceObject& object, const Replic
     if (is_restored) set_aside("a client has restored an old version at the target, which makes that newer");
 }
 
-Task<bool> ReplicaGuard::needs_record_of_equality(const SourceObject& object, const Replica& replica) {
+bool ReplicaGuard::needs_record_of_equality(const SourceObject& object, const Replica& replica) const {
     if (running_.keeps_versions || !replica.stamp.rule.empty() || replica.equal_in_generation == rule_.generation)
-        co_return false;
-    // A write to a file removes its lineage.
-    if (!object.version.has_file() && object.has_seen(replica)) co_return false;
-    const bool is_vouched_for = co_await has_reached_source(replica);
-    co_return !is_vouched_for;
+        return false;
+    return object.version.has_file() || !object.has_seen(replica);  // A write to a file removes its lineage.
 }
 
 // --- Deleting
@@ -202,7 +208,9 @@ Task<bool> ReplicaGuard::may_delete(const Replica& replica, const Evidence& evid
     if (evidence.removal == Removal::kPruned) {
         if (is_own(replica) || planted("prune-deletes-the-last-copy")) co_return true;
         // An object that never reached the source was not deleted there, and the target has its only copy.
-        co_return co_await has_reached_source(replica);
+        const Task<bool> asking =
+            running_.keeps_versions ? has_reached_source(replica) : has_reached_source_by_new_report(replica);
+        co_return co_await asking;
     }
     SANDSTORE_CHECK(rule_.deletes, "the rule ", running_.job.name, " must not delete");
     // The source's delete was not meant for what a client or another rule has written.
@@ -216,8 +224,9 @@ Task<bool> ReplicaGuard::may_delete(const Replica& replica, const Evidence& evid
 }
 
 bool ReplicaGuard::delete_needs_confirmation(const Replica& replica, const Evidence& evidence) const {
-    return evidence.removal == Evidence::Removal::kPruned && is_own(replica) && !is_of_this_generation(replica) &&
-           sent_until_us(running_.target.sent(), replica.key) <= replica.written_us;
+    if (evidence.removal != Evidence::Removal::kPruned) return false;
+    if (!is_own(replica)) return !running_.keeps_versions && !running_.target.is_sent_current();
+    return !is_of_this_generation(replica) && sent_until_us(running_.target.sent(), replica.key) <= replica.written_us;
 }
 
 }  // namespace sandstore::feed

@@ -23,11 +23,12 @@ class ReplicaGuard {
                               const Evidence& evidence);
     // For a client's write that equals the source's object. Returns whether the next change at the source could
     // replace it only with a row in VerifiedPairs.
-    Task<bool> needs_record_of_equality(const SourceObject& object, const Replica& replica);
+    bool needs_record_of_equality(const SourceObject& object, const Replica& replica) const;
 
     // For a key that the source lacks. Throws if the source was rolled back.
     Task<bool> may_delete(const Replica& replica, const Evidence& evidence);
-    // An extra replica of another generation may be the last copy of what a restored source has lost.
+    // An extra replica of another generation may be the last copy of what a restored source has lost. A client's
+    // write may be newer than the report that calls it sent, if the target can no longer give a current one.
     bool delete_needs_confirmation(const Replica& replica, const Evidence& evidence) const;
 
  private:
@@ -43,6 +44,7 @@ class ReplicaGuard {
     bool was_equal_replica(const Replica& replica, const Evidence& evidence) const;
     Task<bool> is_restored_by_client(const SourceObject& object, const Replica& replica, const Evidence& evidence);
     Task<bool> has_reached_source(const Replica& replica);
+    Task<bool> has_reached_source_by_new_report(const Replica& replica);
     Task<bool> is_ancestor(const SourceObject& object, const Replica& replica, const ObjectDifference& difference);
     Task<bool> has_source_changed(const SourceObject& object, const Replica& replica, const Evidence& evidence);
     Task<bool> stays_as_version(const Replica& replica);

@@ -293,7 +293,7 @@ TEST(SimReplication, a_restored_source_replaces_nothing_newer_without_the_flag) 
 }
 
 TEST(SimReplication, switching_back_copies_only_differences) {
-    expect_story("prune-deletes-the-last-copy", [](TwoSites& sites) {
+    const Story story = [](TwoSites& sites) {
         sites.command("pause");
         sites.pass(1);
         sites.put("a", "unsent");
@@ -310,7 +310,15 @@ TEST(SimReplication, switching_back_copies_only_differences) {
         sites.check(sites.uploads == 3, str_cat(sites.uploads, " uploads"));
         sites.remove("a", "added");
         expect_synced(sites, "d/1 e/3 unsent");
-    });
+    };
+    // With neither a lineage nor versions, the changed key would be set aside.
+    for (const bool of_directory : {false, true}) {
+        EXPECT_EQ(tell(story, {.of_directory = of_directory, .has_lineage = true}), "") << of_directory;
+    }
+    EXPECT_EQ(tell(story, {.has_versions = true}), "");
+    planted_fault = "prune-deletes-the-last-copy";
+    EXPECT_NE(tell(story, {.of_directory = true, .has_lineage = true}), "");
+    planted_fault.clear();
 }
 
 TEST(SimReplication, a_replica_that_is_rewritten_with_its_stamp_returns) {
