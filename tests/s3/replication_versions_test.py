@@ -252,6 +252,21 @@ class Targets(S3Test):
         self.b.do("replicate", "prune", "back")
         harness.wait_until("the prune ends", has_ended)
 
+    def test_a_mass_overwrite_is_held_where_no_version_keeps_the_data(self) -> None:
+        photos = {f"{number}.jpg": b"photo %d" % number for number in range(40)}
+        for key, body in photos.items():
+            self.a.s3.put(f"photos/{key}", body)
+        self.add("photos", "--delete", "--keep-versions=0")
+        self.a.await_feed("photos", in_sync=True)
+        for attempt in b"encrypted ", b"encrypted again ":
+            for key, body in photos.items():
+                self.a.s3.put(f"photos/{key}", attempt + body)
+            self.a.await_feed("photos", backlog=0, held_deletes=len(photos) - 9, pending_deletes=len(photos) - 9)
+        self.assertEqual(len(set(self.b.contents("photos").values()) & set(photos.values())), len(photos) - 9)
+        self.a.do("replicate", "confirm", "photos")
+        self.a.await_feed("photos", in_sync=True)
+        self.assertEqual(self.b.contents("photos"), self.a.contents("photos"))
+
 
 if __name__ == "__main__":
     harness.main()

@@ -73,13 +73,15 @@ Task<std::optional<Replica>> ObjectCopier::find_renamed(const SourceObject& obje
     co_return is_same == true ? previous : std::nullopt;
 }
 
-// An overwrite is an update if new content takes the place of the old. It is a loss, like a delete, if the source has
-// less content afterwards: the object was emptied, or a file that had a replica of its own was renamed over it.
+// An overwrite is a loss, like a delete, if the source has less content afterwards: the object was emptied, or a file
+// that had a replica of its own was renamed over it. Without versions, other data in the place of the old is a loss
+// too. That takes a rule that deletes, because another rule's key may be unable to remove the spares.
 Task<bool> ObjectCopier::is_content_lost(const SourceObject& object, const Replica& replica, bool is_renamed_replica) {
     const bool leaves_less = object.data.size == 0 || (is_renamed_replica && rule_.deletes);
-    if (!leaves_less || replica.data.size == 0 || planted("only-deletes-are-losses")) co_return false;
+    const bool counts_updates = spares_ != nullptr && rule_.deletes;
+    if (!(leaves_less || counts_updates) || replica.data.size == 0 || planted("only-deletes-are-losses")) co_return false;
     const std::optional<pb::Attributes> moved = co_await comparer_.find_moved_file(replica, object);
-    co_return !moved;
+    co_return !moved && (leaves_less || spares_->overwritten().note_overwrite(replica.key));
 }
 
 // Returns false if the replica needs a spare, but is larger than `bytes_max`.
@@ -138,6 +140,7 @@ Task<bool> ObjectCopier::update(std::string key, const SourceObject& object, con
         equal ? writer_.copy_there(key, object, replica, *equal, kept_headers) : writer_.upload(key, object, replica);
     co_await writing;
     if (is_loss && spares_ == nullptr) deletes_.count_loss();  // A spare is counted as a pending delete.
+    if (is_loss && spares_ != nullptr) spares_->overwritten().note_replaced(key);
     if (replica && spares_ != nullptr) spares_->unsent().note_written(key, attempt.gaps);
     co_return true;
 }

@@ -4,6 +4,7 @@
 
 #include <string>
 
+#include "services/feed/jobs/overwritten_keys.h"
 #include "services/feed/jobs/pending_deletes.h"
 #include "services/feed/jobs/replica_writer.h"
 #include "services/feed/jobs/unsent_data.h"
@@ -16,6 +17,7 @@ class SpareKeeper {
     SpareKeeper(const RunningRule& running, SiteComparer& comparer, PendingDeletes& deletes, UnsentData::Intake intake);
 
     UnsentData& unsent() { return unsent_; }
+    OverwrittenKeys& overwritten() { return overwritten_; }
 
     // Whether the source may have the replica's data under another key, which has not arrived.
     Task<bool> is_needed(const Replica& replica, const SourceObject& successor);
@@ -28,6 +30,7 @@ class SpareKeeper {
     SiteComparer& comparer_;
     PendingDeletes& deletes_;
     UnsentData unsent_;
+    OverwrittenKeys overwritten_;
 };
 
 }  // namespace sandstore::feed
