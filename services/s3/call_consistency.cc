@@ -25,6 +25,7 @@ Task<> Call::find_bucket(bool is_needed, bool only_reads) {
     if (is_needed) bucket = co_await store.buckets().find(request.bucket, &settings_reading);
     bucket.set_guard(authorization_);
     if (bucket) demand_admitted(*this, *bucket);
+    if (authorization_->lineage.has_origin() && !may_show(kReplicateAction)) authorization_->lineage.Clear();
     authorization_->set_stale_settings(settings_reading.level == pb::CONSISTENCY_ONE);
     if (operation == "DeleteObjects" || (request.method == "DELETE" && bucket && is_forced_delete(*this)))
         authorization_->set_independent_keys();

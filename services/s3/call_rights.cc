@@ -9,6 +9,7 @@
 #include "services/s3/operations.h"
 #include "services/s3/protocol/directory_headers.h"
 #include "services/s3/protocol/imports.h"
+#include "services/s3/protocol/lineage_header.h"
 #include "services/s3/protocol/settings.h"
 
 namespace sandstore::s3 {
@@ -20,7 +21,8 @@ constexpr uint64_t kUnauthorizedListBytesMax = 128 << 10;  // Enough for a batch
 std::string action_on(std::string_view action, uint64_t version) {
     constexpr std::string_view kObject = "Object";
     std::string text(action);
-    if (version != kCurrentVersion && !action.ends_with("Retention") && !action.ends_with("LegalHold")) {
+    const bool has_one_form = action.ends_with("Retention") || action.ends_with("LegalHold") || action == kReplicateAction;
+    if (version != kCurrentVersion && !has_one_form) {
         text.insert(text.find(kObject) + kObject.size(), "Version");
     }
     return text;

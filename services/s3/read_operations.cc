@@ -88,7 +88,7 @@ void add_attributes(Call& call) {
         call.add_header(kInodeHeader, object.file().inode());
     if (call.request.headers.contains(kChangeTimeHeader))
         call.add_header(kChangeTimeHeader, object.has_file() ? object.file().change_time_us() : object.modified_us());
-    if (call.request.headers.contains(kLineageHeader))
+    if (call.request.headers.contains(kLineageHeader) && call.may_show(kReplicateAction))
         call.add_header(kLineageHeader, LineageHeader{write_sequence_of(object), object.lineage()}.text());
     identify_directory(call);
     add_encryption_headers(call);

@@ -10,7 +10,7 @@ import unittest
 
 import vaults
 from feed_kit import Site
-from s3_kit import MIB, S3Test, b64, start_with_s3, xml
+from s3_kit import MIB, S3, S3Test, b64, start_with_s3, xml
 
 # isort: split
 import harness
@@ -266,6 +266,35 @@ class Targets(S3Test):
         self.a.do("replicate", "confirm", "photos")
         self.a.await_feed("photos", in_sync=True)
         self.assertEqual(self.b.contents("photos"), self.a.contents("photos"))
+
+    @unittest.skipIf(PROGRAM, "only Sandstore records a lineage")
+    def test_only_a_key_that_may_replicate_records_an_origin(self) -> None:
+        def allow(*actions: str) -> None:
+            statement = {"Effect": "Allow", "Principal": "*", "Action": actions, "Resource": "arn:aws:s3:::photos/*"}
+            self.b.s3.ok("PUT", "photos", "policy", json.dumps({"Version": "2012-10-17", "Statement": [statement]}))
+
+        self.a.s3.put("photos/key", b"from A")
+        self.add("photos")
+        self.a.await_feed("photos", in_sync=True)
+        origin = self.b.s3.ok("HEAD", "photos/key", x_sandstore_lineage="?").headers[LINEAGE]
+        client = S3(self.b.port, None, None)
+        for actions, wanted in ((), "successor"), (("s3:ReplicateObject",), "replica"):
+            allow("s3:GetObject", "s3:PutObject", *actions)
+            client.put("photos/key", b"from B", x_sandstore_lineage=origin)
+            self.assertEqual(lineage_of(self.b, "photos/key"), wanted)
+            self.assertEqual(LINEAGE in client.ok("HEAD", "photos/key", x_sandstore_lineage="?").headers, bool(actions))
+
+        # A rule that loses the permission still knows its own replicas.
+        denial = {"Effect": "Deny", "Principal": "*", "Action": "s3:ReplicateObject", "Resource": "arn:aws:s3:::vault/*"}
+        self.make("vault")
+        self.a.s3.put("vault/key", b"first")
+        self.add("vault", "--keep-versions=0", "--delete", "--delete-delay=1s")
+        self.a.await_feed("vault", in_sync=True)
+        self.b.s3.ok("PUT", "vault", "policy", json.dumps({"Version": "2012-10-17", "Statement": [denial]}))
+        for body in b"second", b"third", None:
+            self.a.s3.ok("PUT" if body else "DELETE", "vault/key", "", body or b"")
+            self.a.await_feed("vault", in_sync=True)
+            self.assertEqual(self.b.contents("vault").get("key"), body)
 
 
 if __name__ == "__main__":

@@ -2,7 +2,8 @@
 //
 // A replication rule sends the header with PutObject, CopyObject and CompleteMultipartUpload, to make the new version a
 // replica. HeadObject and GetObject return it only to a request that has it, with any value, so a client that copies
-// an object with all its headers never passes it on.
+// an object with all its headers never passes it on. Both need kReplicateAction. Without it the header is
+// ignored rather than refused, so that a rule whose key lacks it continues, and goes by stamps as at other services.
 #pragma once
 
 #include <cstdint>
@@ -15,6 +16,7 @@
 namespace sandstore::s3 {
 
 inline constexpr const char* kLineageHeader = "x-sandstore-lineage";
+inline constexpr const char* kReplicateAction = "s3:ReplicateObject";
 
 // The value is SEQUENCE.LINEAGE, with the message in base64url.
 struct LineageHeader {
