@@ -21,7 +21,8 @@ constexpr uint64_t kUnauthorizedListBytesMax = 128 << 10;  // Enough for a batch
 std::string action_on(std::string_view action, uint64_t version) {
     constexpr std::string_view kObject = "Object";
     std::string text(action);
-    const bool has_one_form = action.ends_with("Retention") || action.ends_with("LegalHold") || action == kReplicateAction;
+    const bool has_one_form =
+        action.ends_with("Retention") || action.ends_with("LegalHold") || action == kReplicateAction;
     if (version != kCurrentVersion && !has_one_form) {
         text.insert(text.find(kObject) + kObject.size(), "Version");
     }

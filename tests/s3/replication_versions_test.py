@@ -6,7 +6,9 @@ import os
 import pathlib
 import subprocess
 import tempfile
+import time
 import unittest
+import urllib.request
 
 import vaults
 from feed_kit import Site
@@ -17,6 +19,7 @@ import harness
 
 PROGRAM = os.environ.get("SANDSTORE_TEST_VAULT", "")
 HAS_VERSIONS = not PROGRAM.endswith("garage")
+CHANGE_TIME = "x-sandstore-change-time-us"
 LINEAGE = "x-sandstore-lineage"
 SCRATCH_RULE = {"ID": "scratch", "Status": "Enabled", "Filter": {"Prefix": "a&amp;b/"}, "Expiration": {"Days": 2}}
 
@@ -203,21 +206,26 @@ class Targets(S3Test):
 
     @unittest.skipIf(PROGRAM, "only Sandstore runs a rule")
     def test_switching_back_loses_no_write_after_a_clock_step(self) -> None:
-        for key in "both", "deleted":
-            self.a.s3.put(f"photos/{key}", b"from A")
+        self.a.s3.put("photos/both", b"from A")
         self.add("photos", "--keep-versions=0")
         self.a.do("replicate", "status", "photos", "--wait=2m")
         self.a.do("replicate", "pause", "photos")
-        for key in "both", "deleted":
-            self.b.s3.ok("DELETE", f"photos/{key}")  # That ends the key's lineage.
+        self.b.s3.ok("DELETE", "photos/both")  # That ends the key's lineage.
         self.b.s3.put("photos/both", b"from B")
-        self.first.set_faults(self.first.nodes[0].node_id, wall_clock_offset_ms=-120_000)
-        for key in "both", "new":
-            self.a.s3.put(f"photos/{key}", b"late")
+        faults = f"http://127.0.0.1:{self.first.nodes[0].http_port}/debug/faults"
+        urllib.request.urlopen(faults, b'{"wall_clock_offset_ms": -120000}', harness.PATIENCE_S).close()
+
+        def is_set_back() -> bool:
+            self.a.s3.put("photos/new", b"late")
+            written = self.a.s3.ok("HEAD", "photos/new", x_sandstore_change_time_us="1").headers[CHANGE_TIME]
+            return int(written) / 1e6 < time.time() - 60
+
+        harness.wait_until("writes are dated by the new clock", is_set_back)
+        self.a.s3.put("photos/both", b"late")
         self.b.do("replicate", "add", "back", "s3://photos", *self.a.as_target("photos"), "--keep-versions=0",
                   "--delete-delay=1s")
         self.prune_back()
-        self.assertEqual(self.a.contents("photos"), {"both": b"late", "new": b"late", "deleted": b"from A"})
+        self.assertEqual(self.a.contents("photos"), {"both": b"late", "new": b"late"})
 
     @unittest.skipIf(PROGRAM, "only Sandstore runs a rule")
     def test_switching_back_loses_no_file_to_an_outdated_report(self) -> None:

@@ -79,7 +79,8 @@ Task<std::optional<Replica>> ObjectCopier::find_renamed(const SourceObject& obje
 Task<bool> ObjectCopier::is_content_lost(const SourceObject& object, const Replica& replica, bool is_renamed_replica) {
     const bool leaves_less = object.data.size == 0 || (is_renamed_replica && rule_.deletes);
     const bool counts_updates = spares_ != nullptr && rule_.deletes;
-    if (!(leaves_less || counts_updates) || replica.data.size == 0 || planted("only-deletes-are-losses")) co_return false;
+    if (!(leaves_less || counts_updates) || replica.data.size == 0 || planted("only-deletes-are-losses"))
+        co_return false;
     const std::optional<pb::Attributes> moved = co_await comparer_.find_moved_file(replica, object);
     co_return !moved && (leaves_less || spares_->overwritten().note_overwrite(replica.key));
 }

@@ -12,7 +12,11 @@ namespace sandstore::feed {
 
 SpareKeeper::SpareKeeper(const RunningRule& running, SiteComparer& comparer, PendingDeletes& deletes,
                          UnsentData::Intake intake)
-    : running_(running), comparer_(comparer), deletes_(deletes), unsent_(running, comparer, std::move(intake)), overwritten_(running, deletes) {
+    : running_(running),
+      comparer_(comparer),
+      deletes_(deletes),
+      unsent_(running, comparer, std::move(intake)),
+      overwritten_(running, deletes) {
     SANDSTORE_CHECK(!running.keeps_versions, "the target of ", running.job.name, " needs no spares");
 }
 

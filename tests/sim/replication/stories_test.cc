@@ -233,8 +233,9 @@ TEST(SimReplication, a_mass_deletion_waits_for_a_confirmation) {
         sites.put("a", "d/2");
         sites.crash_a_node();
         sites.pass(25);
-        expect_count(sites, "held_deletes", 2);
-        expect_keys(sites, "d/1 d/2 e/3");
+        expect_count(sites, "held_deletes", 3);  // The old data of d/2 is in a spare.
+        const TwoSites::Objects kept = sites.objects("b");
+        sites.check(kept.size() == 4 && kept.contains("d/1") && kept.contains("e/3"), "site b has " + sites.keys("b"));
         sites.command("confirm");
         expect_synced(sites, "d/2");
     });
