@@ -293,7 +293,8 @@ class Targets(S3Test):
             self.assertEqual(LINEAGE in client.ok("HEAD", "photos/key", x_sandstore_lineage="?").headers, bool(actions))
 
         # A rule that loses the permission still knows its own replicas.
-        denial = {"Effect": "Deny", "Principal": "*", "Action": "s3:ReplicateObject", "Resource": "arn:aws:s3:::vault/*"}
+        denial = {"Effect": "Deny", "Principal": "*", "Action": "s3:ReplicateObject",
+                  "Resource": "arn:aws:s3:::vault/*"}
         self.make("vault")
         self.a.s3.put("vault/key", b"first")
         self.add("vault", "--keep-versions=0", "--delete", "--delete-delay=1s")

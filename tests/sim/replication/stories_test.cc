@@ -323,7 +323,7 @@ TEST(SimReplication, switching_back_copies_only_differences) {
 }
 
 TEST(SimReplication, a_replica_that_is_rewritten_with_its_stamp_returns) {
-    expect_story("stamps-prove-data", [](TwoSites& sites) {
+    const Story story = [](TwoSites& sites) {
         sites.command("pause");
         sites.pass(2);
         sites.rewrite("b", "d/1", true);
@@ -334,7 +334,13 @@ TEST(SimReplication, a_replica_that_is_rewritten_with_its_stamp_returns) {
         sites.command("resume");
         expect_synced(sites, "d/1 d/2 e/3");
         sites.check(sites.uploads == 1, str_cat(sites.uploads, " uploads"));
-    });
+    };
+    // With neither a lineage nor versions, the key would be set aside.
+    EXPECT_EQ(tell(story, {.has_versions = true}), "");
+    EXPECT_EQ(tell(story, {.of_directory = true, .has_lineage = true}), "");
+    planted_fault = "stamps-prove-data";
+    EXPECT_NE(tell(story, {.has_versions = true}), "");
+    planted_fault.clear();
 }
 
 TEST(SimReplication, opaque_etags_cost_no_download_and_hide_no_rewritten_replica) {
