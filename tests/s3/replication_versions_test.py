@@ -6,17 +6,20 @@ import os
 import pathlib
 import subprocess
 import tempfile
+import time
 import unittest
+import urllib.request
 
 import vaults
 from feed_kit import Site
-from s3_kit import MIB, S3Test, b64, start_with_s3, xml
+from s3_kit import MIB, S3, S3Test, b64, start_with_s3, xml
 
 # isort: split
 import harness
 
 PROGRAM = os.environ.get("SANDSTORE_TEST_VAULT", "")
 HAS_VERSIONS = not PROGRAM.endswith("garage")
+CHANGE_TIME = "x-sandstore-change-time-us"
 LINEAGE = "x-sandstore-lineage"
 SCRATCH_RULE = {"ID": "scratch", "Status": "Enabled", "Filter": {"Prefix": "a&amp;b/"}, "Expiration": {"Days": 2}}
 
@@ -34,7 +37,9 @@ def lineage_of(site: Site, path: str) -> str:
 
 class Targets(S3Test):
     def setUp(self) -> None:
-        self.first = start_with_s3(self.cluster(size=1))
+        self.first = self.cluster(size=1)
+        self.first.nodes[0].flags["debug-faults"] = "true"
+        start_with_s3(self.first)
         self.a = Site(self.first.nodes[0].s3_port)
         if PROGRAM:
             folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="sandstore-target-")))
@@ -198,6 +203,107 @@ class Targets(S3Test):
         self.b.s3.ok("DELETE", "photos/other")
         self.b.s3.put("photos/other", b"from B")
         self.assertEqual(lineage_of(self.b, "photos/other"), "successor")
+
+    @unittest.skipIf(PROGRAM, "only Sandstore runs a rule")
+    def test_switching_back_loses_no_write_after_a_clock_step(self) -> None:
+        self.a.s3.put("photos/both", b"from A")
+        self.add("photos", "--keep-versions=0")
+        self.a.do("replicate", "status", "photos", "--wait=2m")
+        self.a.do("replicate", "pause", "photos")
+        self.b.s3.ok("DELETE", "photos/both")  # That ends the key's lineage.
+        self.b.s3.put("photos/both", b"from B")
+        faults = f"http://127.0.0.1:{self.first.nodes[0].http_port}/debug/faults"
+        urllib.request.urlopen(faults, b'{"wall_clock_offset_ms": -120000}', harness.PATIENCE_S).close()
+
+        def is_set_back() -> bool:
+            self.a.s3.put("photos/new", b"late")
+            written = self.a.s3.ok("HEAD", "photos/new", x_sandstore_change_time_us="1").headers[CHANGE_TIME]
+            return int(written) / 1e6 < time.time() - 60
+
+        harness.wait_until("writes are dated by the new clock", is_set_back)
+        self.a.s3.put("photos/both", b"late")
+        self.b.do("replicate", "add", "back", "s3://photos", *self.a.as_target("photos"), "--keep-versions=0",
+                  "--delete-delay=1s")
+        self.prune_back()
+        self.assertEqual(self.a.contents("photos"), {"both": b"late", "new": b"late"})
+
+    @unittest.skipIf(PROGRAM, "only Sandstore runs a rule")
+    def test_switching_back_loses_no_file_to_an_outdated_report(self) -> None:
+        fs = self.first.fs
+        fs("mkdir", "-p", "/d/sub", "/outside")
+        for name in "both", "new":
+            self.first.put(f"/outside/{name}", b"never sent")
+        self.first.put("/d/changed", b"from A")
+        self.a.s3.serve("files", "/d")
+        self.add("photos", "--keep-versions=0", source=":/d")
+        self.a.do("replicate", "status", "photos", "--wait=2m")
+        self.a.do("replicate", "pause", "photos")
+        self.b.s3.put("photos/changed", b"from B")
+        self.b.do("replicate", "add", "back", "s3://photos", *self.a.as_target("files"), "--delete-delay=1s")
+        self.b.await_feed("back", in_sync=True)
+        self.a.do("replicate", "rm", "photos")  # A gives no further report, as after hundreds of changes.
+        fs("mv", "/outside", "/d/sub/moved")
+        self.b.s3.put("photos/sub/moved/both", b"from B")
+        self.prune_back()
+        self.assertEqual(self.a.contents("files"),
+                         {"changed": b"from B", "sub/moved/both": b"never sent", "sub/moved/new": b"never sent"})
+        self.b.await_feed("back", set_aside=1, held_deletes=1)
+
+    def prune_back(self) -> None:
+        """Returns when the scan has ended, and its deletes are done or held."""
+        def has_ended() -> bool:
+            status = self.b.feed("back")
+            return bool(status["verified_at_ms"] > before and status["pending_deletes"] == status["held_deletes"])
+
+        harness.wait_until("the first scan ends", lambda: self.b.feed("back")["verified_at_ms"])
+        before = self.b.feed("back")["verified_at_ms"]
+        self.b.do("replicate", "prune", "back")
+        harness.wait_until("the prune ends", has_ended)
+
+    def test_a_mass_overwrite_is_held_where_no_version_keeps_the_data(self) -> None:
+        photos = {f"{number}.jpg": b"photo %d" % number for number in range(40)}
+        for key, body in photos.items():
+            self.a.s3.put(f"photos/{key}", body)
+        self.add("photos", "--delete", "--keep-versions=0")
+        self.a.await_feed("photos", in_sync=True)
+        for attempt in b"encrypted ", b"encrypted again ":
+            for key, body in photos.items():
+                self.a.s3.put(f"photos/{key}", attempt + body)
+            self.a.await_feed("photos", backlog=0, held_deletes=len(photos) - 9, pending_deletes=len(photos) - 9)
+        self.assertEqual(len(set(self.b.contents("photos").values()) & set(photos.values())), len(photos) - 9)
+        self.a.do("replicate", "confirm", "photos")
+        self.a.await_feed("photos", in_sync=True)
+        self.assertEqual(self.b.contents("photos"), self.a.contents("photos"))
+
+    @unittest.skipIf(PROGRAM, "only Sandstore records a lineage")
+    def test_only_a_key_that_may_replicate_records_an_origin(self) -> None:
+        def allow(*actions: str) -> None:
+            statement = {"Effect": "Allow", "Principal": "*", "Action": actions, "Resource": "arn:aws:s3:::photos/*"}
+            self.b.s3.ok("PUT", "photos", "policy", json.dumps({"Version": "2012-10-17", "Statement": [statement]}))
+
+        self.a.s3.put("photos/key", b"from A")
+        self.add("photos")
+        self.a.await_feed("photos", in_sync=True)
+        origin = self.b.s3.ok("HEAD", "photos/key", x_sandstore_lineage="?").headers[LINEAGE]
+        client = S3(self.b.port, None, None)
+        for actions, wanted in ((), "successor"), (("s3:ReplicateObject",), "replica"):
+            allow("s3:GetObject", "s3:PutObject", *actions)
+            client.put("photos/key", b"from B", x_sandstore_lineage=origin)
+            self.assertEqual(lineage_of(self.b, "photos/key"), wanted)
+            self.assertEqual(LINEAGE in client.ok("HEAD", "photos/key", x_sandstore_lineage="?").headers, bool(actions))
+
+        # A rule that loses the permission still knows its own replicas.
+        denial = {"Effect": "Deny", "Principal": "*", "Action": "s3:ReplicateObject",
+                  "Resource": "arn:aws:s3:::vault/*"}
+        self.make("vault")
+        self.a.s3.put("vault/key", b"first")
+        self.add("vault", "--keep-versions=0", "--delete", "--delete-delay=1s")
+        self.a.await_feed("vault", in_sync=True)
+        self.b.s3.ok("PUT", "vault", "policy", json.dumps({"Version": "2012-10-17", "Statement": [denial]}))
+        for body in b"second", b"third", None:
+            self.a.s3.ok("PUT" if body else "DELETE", "vault/key", "", body or b"")
+            self.a.await_feed("vault", in_sync=True)
+            self.assertEqual(self.b.contents("vault").get("key"), body)
 
 
 if __name__ == "__main__":

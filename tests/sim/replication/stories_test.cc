@@ -233,8 +233,9 @@ TEST(SimReplication, a_mass_deletion_waits_for_a_confirmation) {
         sites.put("a", "d/2");
         sites.crash_a_node();
         sites.pass(25);
-        expect_count(sites, "held_deletes", 2);
-        expect_keys(sites, "d/1 d/2 e/3");
+        expect_count(sites, "held_deletes", 3);  // The old data of d/2 is in a spare.
+        const TwoSites::Objects kept = sites.objects("b");
+        sites.check(kept.size() == 4 && kept.contains("d/1") && kept.contains("e/3"), "site b has " + sites.keys("b"));
         sites.command("confirm");
         expect_synced(sites, "d/2");
     });
@@ -293,7 +294,7 @@ TEST(SimReplication, a_restored_source_replaces_nothing_newer_without_the_flag) 
 }
 
 TEST(SimReplication, switching_back_copies_only_differences) {
-    expect_story("prune-deletes-the-last-copy", [](TwoSites& sites) {
+    const Story story = [](TwoSites& sites) {
         sites.command("pause");
         sites.pass(1);
         sites.put("a", "unsent");
@@ -310,11 +311,19 @@ TEST(SimReplication, switching_back_copies_only_differences) {
         sites.check(sites.uploads == 3, str_cat(sites.uploads, " uploads"));
         sites.remove("a", "added");
         expect_synced(sites, "d/1 e/3 unsent");
-    });
+    };
+    // With neither a lineage nor versions, the changed key would be set aside.
+    for (const bool of_directory : {false, true}) {
+        EXPECT_EQ(tell(story, {.of_directory = of_directory, .has_lineage = true}), "") << of_directory;
+    }
+    EXPECT_EQ(tell(story, {.has_versions = true}), "");
+    planted_fault = "prune-deletes-the-last-copy";
+    EXPECT_NE(tell(story, {.of_directory = true, .has_lineage = true}), "");
+    planted_fault.clear();
 }
 
 TEST(SimReplication, a_replica_that_is_rewritten_with_its_stamp_returns) {
-    expect_story("stamps-prove-data", [](TwoSites& sites) {
+    const Story story = [](TwoSites& sites) {
         sites.command("pause");
         sites.pass(2);
         sites.rewrite("b", "d/1", true);
@@ -325,7 +334,13 @@ TEST(SimReplication, a_replica_that_is_rewritten_with_its_stamp_returns) {
         sites.command("resume");
         expect_synced(sites, "d/1 d/2 e/3");
         sites.check(sites.uploads == 1, str_cat(sites.uploads, " uploads"));
-    });
+    };
+    // With neither a lineage nor versions, the key would be set aside.
+    EXPECT_EQ(tell(story, {.has_versions = true}), "");
+    EXPECT_EQ(tell(story, {.of_directory = true, .has_lineage = true}), "");
+    planted_fault = "stamps-prove-data";
+    EXPECT_NE(tell(story, {.has_versions = true}), "");
+    planted_fault.clear();
 }
 
 TEST(SimReplication, opaque_etags_cost_no_download_and_hide_no_rewritten_replica) {
