@@ -65,6 +65,7 @@ class Link : private ConnectionOwner {
     // The last attempt reached the server, but TLS failed or the server refused the greeting, for any reason.
     bool has_failed_handshake() const { return has_failed_handshake_; }
     bool up() const { return state_ == State::kUp; }
+    bool dialing() const { return state_ == State::kDialing; }
     bool idle() const { return state_ == State::kIdle; }
     bool flushed() const { return pending_.empty() && (!connection_ || connection_->queued_messages() == 0); }
 

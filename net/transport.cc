@@ -4,6 +4,7 @@
 #include <charconv>
 #include <utility>
 
+#include "net/dial_pacer.h"
 #include "net/message_policy.h"
 #include "runtime/member_directories.h"
 #include "runtime/members.h"
@@ -368,6 +369,10 @@ void Transport::send_to_peer(Message message) {
     // These go to every node, so they alone must not open a connection.
     const bool is_routine =
         message->has_chunk_stats() || message->has_cluster_status_request() || message->has_cluster_status();
+    if (is_routine && peer.control->idle()) {
+        return undeliverable(message, "not_connected", pb::STATUS_UNAVAILABLE,
+                             str_cat("not connected to ", peer.control->node()));
+    }
     if (is_routine && awaits_first_use(peer) && !is_bulk_message(message.envelope(), message.payload.size()))
         return peer.control->send(std::move(message));
     if (!peer.requests || !peer.requests->up()) return peer.bulk->send(std::move(message));
@@ -405,6 +410,17 @@ void Transport::add_peer(const std::string& id, const std::string& address) {
     peer.control->set_address(address);
     peer.bulk->set_address(address);
     if (peer.requests) peer.requests->set_address(address);
+    if (peer.control->idle()) dial_first(id, *peer.control);
+}
+
+void Transport::dial_first(const std::string& id, Link& control) {
+    if (members_.size() <= kEagerPeersMax + 1) return control.connect();
+    const auto control_of = [this](const std::string& peer) {
+        const auto found = peers_.find(peer);
+        return found == peers_.end() ? nullptr : found->second.control.get();
+    };
+    if (!dial_pacer_) dial_pacer_ = std::make_unique<DialPacer>(net_, names_.node_id, control_of);
+    dial_pacer_->add(id);
 }
 
 std::unique_ptr<Link> Transport::make_link(LinkConfig config) {
@@ -419,7 +435,7 @@ std::unique_ptr<Link> Transport::make_peer_link(const std::string& id, pb::Hello
     config.kind = kind;
     config.for_requests = for_requests;
     config.keep_up = true;
-    config.starts_idle = !control;          // The control link finds out whether the peer is there.
+    config.starts_idle = true;              // See dial_first(). The control link finds out whether the peer is there.
     config.wait_for_connection = !control;  // Raft sends again by itself, and rather something newer.
     config.expected_node_id = id;
     config.retry_max_us = control ? options_.control_retry_max_us : options_.bulk_retry_max_us;
@@ -489,6 +505,7 @@ void Transport::on_link_up(Link& link) {
     if (!first_server_.empty()) end_race(link);
     if (link.kind() != pb::Hello::PEER_CONTROL && link.kind() != pb::Hello::PEER_BULK) return;
     if (link.kind() == pb::Hello::PEER_CONTROL) tell_actors_up(link.node());
+    if (dial_pacer_) dial_pacer_->wake();
     Peer& peer = peers_.at(link.node());
     if (&link == peer.requests.get() || !peer.control->up() || awaits_first_use(peer)) return;
     peer.bulk->retry_now();

@@ -43,6 +43,8 @@
 
 namespace sandstore {
 
+class DialPacer;
+
 // Sees what clients send and receive, for the request log. A connection's number is Inbound::number().
 class ClientObserver {
  public:
@@ -110,6 +112,7 @@ class Transport : public Port, private LinkOwner, private InboundOwner {
 
     // Peers.
     bool awaits_first_use(const Peer& peer) const;
+    void dial_first(const std::string& id, Link& control);
     void add_peer(const std::string& id, const std::string& address);
     std::unique_ptr<Link> make_link(LinkConfig config);
     std::unique_ptr<Link> make_peer_link(const std::string& id, pb::Hello::Kind kind, bool for_requests = false);
@@ -165,6 +168,7 @@ class Transport : public Port, private LinkOwner, private InboundOwner {
     std::map<std::string, uint64_t> retiring_;    // When the connections to it end.
     LoopTimer retire_timer_;
     std::map<std::string, Peer> peers_;
+    std::unique_ptr<DialPacer> dial_pacer_;                 // Only in a large cluster.
     std::map<std::string, std::unique_ptr<Link>> servers_;  // By "@host:port".
     std::string first_server_;  // Until any connection is up; see TransportOptions::equal_servers.
     LoopTimer race_timer_;
