@@ -189,7 +189,9 @@ void Bootstrap::on_disk_reply(Message message, Context& context) {
 void Bootstrap::on_request_failed(Message message, Context& context) {
     if (cluster_request_ != 0 && message->reply_to() == cluster_request_) {
         cluster_request_ = 0;
-        return first_member_failed(message->request_failed().status().message(), context);
+        const pb::Status& status = message->request_failed().status();
+        if (status.code() == pb::STATUS_DEADLINE_EXCEEDED) return first_member_timed_out(status.message(), context);
+        return first_member_failed(status.message(), context);
     }
     if (take_founder_asked(message)) return founder_failed(message->request_failed().status().message(), context);
     if (disk_request_ == 0 || message->reply_to() != disk_request_) return context.unexpected(message);

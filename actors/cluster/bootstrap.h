@@ -97,6 +97,8 @@ class Bootstrap final : public Actor {
     void ask_for_cluster(Context& context);
     void ask_first_member(Context& context);
     void first_member_failed(std::string_view why, Context& context);
+    void first_member_timed_out(std::string_view why, Context& context);
+    void shorten_round();
     void join_cluster(Context& context);
     void claim_storage(Context& context);
     static uint64_t new_storage(Context& context);

@@ -1,4 +1,5 @@
 // Bootstrap: a new node asks the members which cluster it joins.
+#include <algorithm>
 #include <utility>
 
 #include "actors/cluster/bootstrap.h"
@@ -18,6 +19,13 @@ constexpr uint64_t kAskAgainUs = 500'000;
 // this many such responses, a round asks only one more member, in turn. That finds a leader that the first are cut off
 // from.
 constexpr uint32_t kLeaderlessAnswersMax = 3;
+
+// The factor by which a round's timeout and pause grow. In a large cluster, most nodes wait for the few founders, and
+// their requests must not keep those from founding it.
+uint64_t asking_backoff(const pb::ClusterView& view, uint32_t rounds) {
+    constexpr uint64_t kMembersPerBackoffStep = 8;
+    return std::max<uint64_t>(std::min<uint64_t>(rounds, view.members().size() / kMembersPerBackoffStep), 1);
+}
 
 }  // namespace
 
@@ -40,14 +48,28 @@ void Bootstrap::ask_first_member(Context& context) {
         step_ = Step::kWaitingForMembers;
         const std::string why = asked_problems_.empty() ? "the member list has no other node" : asked_problems_;
         wait_for(join_wait_reason(why), context);
-        ask_timer_ = context.arm_timer(kAskAgainUs, kTagAskAgain);
+        ask_timer_ = context.arm_timer(kAskAgainUs * asking_backoff(*view_, asking_rounds_), kTagAskAgain);
         return;
     }
     pb::ClusterStatusRequest request;
     request.set_local(true);
     request.set_probe_member(node_.node_id());
     const Address member(str_cat("@", to_ask_.front().address()), pb::ACTOR_STATUS);
-    cluster_request_ = context.ask(member, message_of(std::move(request)), kClusterTimeoutUs);
+    cluster_request_ =
+        context.ask(member, message_of(std::move(request)), kClusterTimeoutUs * asking_backoff(*view_, asking_rounds_));
+}
+
+void Bootstrap::shorten_round() {
+    if (++leaderless_answers_ != kLeaderlessAnswersMax || to_ask_.size() <= 2) return;
+    std::swap(to_ask_[1], to_ask_[1 + asking_rounds_ % (to_ask_.size() - 1)]);
+    to_ask_.resize(2);
+}
+
+// Members that are too busy to respond count like those without a leader: connecting to all others would add to that.
+void Bootstrap::first_member_timed_out(std::string_view why, Context& context) {
+    constexpr int kSmallClusterMax = 9;
+    if (view_->members_size() > kSmallClusterMax) shorten_round();
+    first_member_failed(why, context);
 }
 
 void Bootstrap::first_member_failed(std::string_view why, Context& context) {
@@ -64,10 +86,7 @@ void Bootstrap::on_cluster_status(Message message, Context& context) {
     if (answer.status().code() != pb::STATUS_OK) return first_member_failed(answer.status().message(), context);
     // One that has only just begun may be about to find out that it is in the wrong place itself.
     if (!is_cluster_name(answer.cluster_id()) || answer.leader_id().empty()) {
-        if (++leaderless_answers_ == kLeaderlessAnswersMax && to_ask_.size() > 2) {
-            std::swap(to_ask_[1], to_ask_[1 + asking_rounds_ % (to_ask_.size() - 1)]);
-            to_ask_.resize(2);
-        }
+        shorten_round();
         return first_member_failed("no leader is known yet", context);
     }
     if (node_.cluster_id().empty() && !node_.new_cluster_id().empty() &&
