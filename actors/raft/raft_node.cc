@@ -160,6 +160,7 @@ void RaftNode::receive(Message message, Context& context) {
             if (message->timer_fired().tag() == kReclaimTimer) return on_reclaim_timer(context);
             if (message->timer_fired().tag() == kPacingTimer) return on_pacing_timer(context);
             if (message->timer_fired().tag() == kRestTimer) return on_rest_timer(context);
+            if (message->timer_fired().tag() == kProfilesTimer) return on_profiles_timer(context);
             return on_timer(context);
         case pb::Envelope::kClusterFacts:
             return on_cluster_facts(message, context);

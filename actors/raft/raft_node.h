@@ -20,7 +20,8 @@
 // Files: raft_node.cc (start, peers, proposals, effects), raft_node_requests.cc (reads, operators, status),
 // raft_node_snapshots.cc, raft_node_hosts.cc (members without the log), raft_node_resources.cc (memory and disk space:
 // NodeResources and ReleaseLogMemory from, GroupUsage to the ResourceMonitor; GroupLimits to FileService),
-// raft_node_pacing.cc (RepairTraffic to the ChunkService for the snapshot pieces that it receives).
+// raft_node_pacing.cc (RepairTraffic to the ChunkService for the snapshot pieces that it receives),
+// raft_node_profiles.cc (batches of first profiles).
 #pragma once
 
 #include <map>
@@ -29,6 +30,7 @@
 #include <string>
 #include <tuple>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "actors/log/space_pressure.h"
@@ -63,7 +65,14 @@ class RaftNode final : public Actor {
     bool is_restoring() const { return applier_.paused(); }
 
  private:
-    enum TimerTag : uint32_t { kTickTimer = 0, kFactsTimer = 1, kPacingTimer = 2, kRestTimer = 3, kReclaimTimer = 60 };
+    enum TimerTag : uint32_t {
+        kTickTimer = 0,
+        kFactsTimer = 1,
+        kPacingTimer = 2,
+        kRestTimer = 3,
+        kProfilesTimer = 4,
+        kReclaimTimer = 60
+    };
 
     void on_start_raft(const pb::StartRaft& start, Context& context);
     void on_log_recovered(const pb::LogRecovered& recovered, Context& context);
@@ -156,6 +165,9 @@ class RaftNode final : public Actor {
     void forward_read(const Message& message, Context& context);
     bool on_forwarded_read_answer(const Message& message, Context& context);
     void on_change_membership(const Message& message, Context& context);
+    void change_membership(const pb::ChangeMembership& request, std::vector<ReplyTo> askers, Context& context);
+    bool hold_first_profile(const Message& message, Context& context);  // Returns whether it joins the next batch.
+    void on_profiles_timer(Context& context);
     void on_transfer_leadership(const Message& message, Context& context);
     void on_status_request(const Message& message, Context& context);
     void settle_requests(Context& context);
@@ -286,11 +298,13 @@ class RaftNode final : public Actor {
 
     // Operators' requests under way.
     struct PendingChange {
-        ReplyTo asker;
+        std::vector<ReplyTo> askers;
         uint64_t index;  // Of the change's first entry.
         uint64_t term;
     };
     std::optional<PendingChange> change_;
+    std::vector<std::pair<ReplyTo, pb::ChangeMembership>> held_profiles_;
+    TimerId profiles_timer_ = 0;
     std::vector<ReplyTo> transfer_askers_;
 
     // Snapshots

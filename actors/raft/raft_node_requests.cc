@@ -84,18 +84,24 @@ pb::StatusCode code_of(RaftCore::RequestOutcome outcome) {
 }  // namespace
 
 void RaftNode::on_change_membership(const Message& message, Context& context) {
+    if (!hold_first_profile(message, context))
+        change_membership(message->change_membership(), {reply_to(message)}, context);
+}
+
+void RaftNode::change_membership(const pb::ChangeMembership& request, std::vector<ReplyTo> askers, Context& context) {
     std::string problem = "not the leader";
     RaftCore::RequestOutcome outcome = RaftCore::RequestOutcome::kNotLeader;
-    if (core_ != nullptr) outcome = core_->change_membership(input(context), message->change_membership(), &problem);
+    if (core_ != nullptr) outcome = core_->change_membership(input(context), request, &problem);
     if (outcome != RaftCore::RequestOutcome::kAccepted) {
         pb::MembershipChanged reply;
         fill_status(code_of(outcome), problem.empty() ? "not the leader" : problem, reply.mutable_status());
         if (core_ != nullptr) *reply.mutable_configuration() = core_->configuration().message();
-        return context.reply(reply_to(message), message_of(std::move(reply)));
+        for (const ReplyTo& asker : askers) context.reply(asker, message_of(reply));
+        return;
     }
-    change_ = PendingChange{reply_to(message), core_->configuration_index(), core_->term()};
-    context.info("Changing membership", {{"index", core_->configuration_index()},
-                                         {"change", message->change_membership().ShortDebugString()}});
+    change_ = PendingChange{std::move(askers), core_->configuration_index(), core_->term()};
+    context.info("Changing membership",
+                 {{"index", core_->configuration_index()}, {"change", request.ShortDebugString()}});
     carry_out(context);
 }
 
@@ -133,7 +139,7 @@ void RaftNode::settle_requests(Context& context) {
             }
             reply.set_index(core_->configuration_index());
             *reply.mutable_configuration() = core_->configuration().message();
-            context.reply(change_->asker, message_of(std::move(reply)));
+            for (const ReplyTo& asker : change_->askers) context.reply(asker, message_of(reply));
             change_.reset();
         }
     }
