@@ -16,8 +16,9 @@ namespace {
 
 constexpr uint64_t kRoundsPerReport = 4;
 constexpr size_t kRoundsPerPadding = 8;
-constexpr size_t kProbesPerRound = 8;  // To peers that are well, as far as kRoundsPerProbeMax allows.
-constexpr size_t kRoundsPerProbeMax = 8;
+constexpr size_t kAlwaysProbedPeersMax = 8;
+constexpr size_t kProbesPerRound = 4;  // With more peers: to those that are well, as far as kRoundsPerProbeMax allows.
+constexpr size_t kRoundsPerProbeMax = 16;
 constexpr uint64_t kOwnStatusTimeoutUs = 5'000'000;
 
 constexpr pb::ActorKind kPeerTrackers[] = {pb::ACTOR_FILES, pb::ACTOR_CHUNKS, pb::ACTOR_REPAIRER,
@@ -31,7 +32,8 @@ Payload padding_if(bool is_padded) {
 }
 
 size_t rounds_per_probe(size_t peers) {
-    return std::clamp<size_t>((peers + kProbesPerRound - 1) / kProbesPerRound, 1, kRoundsPerProbeMax);
+    if (peers <= kAlwaysProbedPeersMax) return 1;
+    return std::min((peers + kProbesPerRound - 1) / kProbesPerRound, kRoundsPerProbeMax);
 }
 
 int64_t base_of(uint64_t wall_us, uint64_t monotonic_us) {
@@ -93,6 +95,7 @@ void PeerMonitor::Peer::set_condition(const pb::NodeCondition& next) {
 void PeerMonitor::on_peer_up(const pb::PeerUp& up, Context& context) {
     Peer& peer = peers_[up.node_id()];
     if (peer.route == pb::PeerView::DIRECT) peer.route = pb::PeerView::DOWN;  // A new process is always announced.
+    if (!peer.was_connected) new_link_round_ = rounds_;
     peer.is_connected = peer.was_connected = true;
     peer.takes_probes = up.takes_probes();
     // A connection proves only one direction, so a working relay stays until probes are answered.
@@ -174,11 +177,26 @@ void PeerMonitor::begin_round(Context& context) {
 }
 
 // While a large cluster starts, most links are not up yet. Asking all peers for relays to all others would cost the
-// cube of their number, and keep the nodes from making those links.
+// cube of their number, and keep the nodes from making those links. The start lasts for as long as new links come up.
 bool PeerMonitor::is_awaited(const Peer& peer) const {
     constexpr uint32_t kStartRoundsPerPeer = 2;
-    return peers_.size() > kProbesPerRound && !peer.was_connected &&
-           peer.unanswered_rounds <= kStartRoundsPerPeer * peers_.size();
+    if (peers_.size() <= kAlwaysProbedPeersMax || peer.was_connected || peer.is_reachable()) return false;
+    return peer.unanswered_rounds <= kStartRoundsPerPeer * peers_.size() ||
+           rounds_ <= new_link_round_ + 2 * uint64_t{settings_.silent_rounds()};
+}
+
+// Beside a broken link, the other peers respond promptly. If many respond late, CPUs are short, and silence is no sign of
+// a broken link. A relay would then cost two more handshakes and a probe of every peer in each round.
+bool PeerMonitor::is_congested() const {
+    if (peers_.size() <= kAlwaysProbedPeersMax) return false;
+    size_t replies = 0;
+    size_t overdue = 0;
+    for (const auto& [node, peer] : peers_) {
+        if (!peer.is_probed() || !peer.reply.is_reply()) continue;
+        ++replies;
+        overdue += peer.was_reply_overdue ? 1 : 0;
+    }
+    return 3 * overdue > replies;
 }
 
 bool PeerMonitor::Peer::is_well() const {
@@ -203,11 +221,11 @@ void PeerMonitor::plan_probes() {
     // more probes would only add to that.
     constexpr double kLateScore = 0.005;  // One late reply exceeds it.
     const auto is_late = [](const auto& entry) { return entry.second.score.value() > kLateScore; };
-    const bool are_few_late = std::cmp_less_equal(std::ranges::count_if(peers_, is_late), kProbesPerRound / 2);
+    const bool are_few_late = std::cmp_less_equal(std::ranges::count_if(peers_, is_late), kProbesPerRound);
     const auto owes_reply = [](const auto& entry) {
         return entry.second.is_connected && entry.second.unanswered_rounds > 0;
     };
-    const bool is_overloaded = is_majority(std::ranges::count_if(peers_, owes_reply)) && !has_news;
+    const bool is_overloaded = (is_majority(std::ranges::count_if(peers_, owes_reply)) || is_congested()) && !has_news;
     const bool needs_all = has_news || seeks_relay || is_impaired(condition_);
     uint64_t turn = rounds_;
     for (auto& entry : peers_) {
@@ -234,8 +252,9 @@ pb::PeerProbe PeerMonitor::describe_self(const Context& context) const {
 void PeerMonitor::send_probes(const std::string& only, Context& context) {
     pb::PeerProbe probe = describe_self(context);
     probe.set_sent_us(context.now_us());
+    const bool seeks_new_relays = !is_congested();
     for (const auto& [node, peer] : peers_) {
-        if (is_awaited(peer)) continue;
+        if (is_awaited(peer) || (!seeks_new_relays && peer.route != pb::PeerView::RELAYED)) continue;
         if (peer.is_silent || peer.unanswered_rounds > kRecentRounds || peer.has_poor_link())
             probe.add_wanted()->set_node_id(node);
     }
@@ -294,7 +313,9 @@ void PeerMonitor::on_probe_reply(Peer& peer, const pb::PeerProbe& reply, Context
         score_reply(peer, reply.sent_us(), context.now_us());
         peer.unanswered_rounds = 0;
         peer.reply = reply;
+        peer.replied_round = rounds_;
         const uint64_t round_trip_us = context.now_us() - reply.sent_us();
+        peer.was_reply_overdue = round_trip_us > kRecentRounds * settings_.interval_us();
         // The peer read its clock somewhere within the round trip. Probes that waited out a pause say nothing.
         if (round_trip_us <= kClockToleranceUs) {
             const uint64_t read_us = reply.sent_us() + round_trip_us / 2;
@@ -356,7 +377,8 @@ void PeerMonitor::choose_route(const std::string& node, Peer& peer, Context& con
     if (!is_direct && peer.unanswered_rounds > settings_.silent_rounds() && members_.contains(node) &&
         !is_awaited(peer)) {
         for (const auto& [via, relay] : peers_) {
-            if (relay.reply.wanted().empty()) continue;
+            // A relay that has rested may have seen the peer long ago.
+            if (relay.reply.wanted().empty() || rounds_ > relay.replied_round + kRecentRounds) continue;
             const pb::PeerProbe::Sighting* seen = peer.via.empty() ? sighting(via, node) : nullptr;
             if (seen != nullptr && seen->is_recent() && relay.unanswered_rounds <= kRecentRounds) peer.via = via;
         }

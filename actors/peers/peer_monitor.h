@@ -13,8 +13,8 @@
 //      PeerUp, PeerDown  to the actors that track peers. A silent peer is down. A relayed one is down only for Raft.
 //      PeerProbe, DiskRequest, ClusterStatusRequest
 //
-// In a large cluster, a peer that is well is probed only in every second to eighth round, so that an idle node costs
-// the same with 64 members as with 9. One that misses a probe, or that another node cannot reach, is probed in every
+// In a large cluster, a peer that is well is probed only in every third to sixteenth round, so that an idle node
+// costs no more with 64 members than with 9. One that misses a probe, or that another node cannot reach, is probed in every
 // round.
 //
 // Silence is counted in rounds, not in time, so a node that was itself paused blames nobody. Apart from the time, the
@@ -46,9 +46,11 @@ class PeerMonitor final : public Actor {
         bool takes_probes = false;
         bool is_silent = false;  // Until both connections answer again, or a new one is made.
         uint32_t unanswered_rounds = 0;
-        bool rests = false;         // It is not probed in this round.
-        bool is_suspected = false;  // Since the last round, another node has asked for a relay to it.
-        pb::PeerProbe reply;        // The last one over the control connection.
+        uint64_t replied_round = 0;      // When `reply` arrived.
+        bool was_reply_overdue = false;  // It took longer than kRecentRounds.
+        bool rests = false;              // It is not probed in this round.
+        bool is_suspected = false;       // Since the last round, another node has asked for a relay to it.
+        pb::PeerProbe reply;             // The last one over the control connection.
         pb::NodeCondition condition;
         RecentSamples round_trips;
         std::optional<int64_t> clock_base_us;  // See MajorityClock.
@@ -77,6 +79,7 @@ class PeerMonitor final : public Actor {
     void on_own_status(const pb::NodeStatus& own);
     void begin_round(Context& context);
     bool is_awaited(const Peer& peer) const;
+    bool is_congested() const;
     void plan_probes();
     void send_probes(const std::string& only, Context& context);
     pb::PeerProbe describe_self(const Context& context) const;
@@ -99,6 +102,7 @@ class PeerMonitor final : public Actor {
 
     pb::StartPeers settings_;
     uint64_t rounds_ = 0;
+    uint64_t new_link_round_ = 0;  // When a peer last connected for the first time.
     uint64_t round_due_us_ = 0;
     uint64_t stalled_until_us_ = 0;      // When this node itself last ran late.
     std::map<std::string, Peer> peers_;  // The other members, and any other connected node.

@@ -5,6 +5,7 @@
 #include <map>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "runtime/message_of.h"
 #include "tests/kit/step_kit.h"
@@ -175,7 +176,7 @@ TEST(PeerMonitorOfLargeCluster, probes_well_peers_less_often_and_still_finds_a_s
         }
     };
     run_rounds(1, "");
-    run_rounds(16, "");
+    run_rounds(32, "");
     ASSERT_EQ(probes.size(), size_t{kPeers});
     for (const auto& [peer, count] : probes) EXPECT_EQ(count, 2) << peer;
     for (int round = 0; round < 2; ++round) {
@@ -186,7 +187,7 @@ TEST(PeerMonitorOfLargeCluster, probes_well_peers_less_often_and_still_finds_a_s
         EXPECT_EQ(probes["9"], 1) << "another node does not reach it";
     }
 
-    run_rounds(kSilentRounds + 8, "7");
+    run_rounds(kSilentRounds + 16, "7");
     run_rounds(1, "7");
     EXPECT_EQ(probes["7"], 1);
     kit.drop_effects();
@@ -195,6 +196,40 @@ TEST(PeerMonitorOfLargeCluster, probes_well_peers_less_often_and_still_finds_a_s
     const pb::PeerView view = kit.take(pb::Envelope::kPeerView)->peer_view();
     for (const pb::PeerView::Peer& peer : view.peers())
         EXPECT_EQ(peer.route(), peer.id() == "7" ? pb::PeerView::SILENT : pb::PeerView::DIRECT) << peer.id();
+}
+
+TEST(PeerMonitorOfLargeCluster, seeks_no_relay_and_probes_no_more_while_all_peers_respond_late) {
+    constexpr int kPeers = 63;
+    constexpr size_t kDelayRounds = 4;
+    StepKit kit(std::make_unique<PeerMonitor>(), {pb::ACTOR_PEERS});
+    Message start;
+    start->mutable_start_peers()->set_node_id("self");
+    start->mutable_start_peers()->set_interval_us(250'000);
+    start->mutable_start_peers()->set_silent_rounds(8);
+    kit.deliver(std::move(start));
+    for (int peer = 0; peer < kPeers; ++peer) {
+        pb::PeerUp up;
+        up.set_node_id(std::to_string(peer));
+        up.set_takes_probes(true);
+        kit.deliver(message_of(up));
+    }
+    std::vector<std::vector<Message>> sent(48);
+    for (size_t round = 0; round < sent.size(); ++round) {
+        kit.drop_effects();
+        kit.fire_next_timer();
+        while (kit.count(pb::Envelope::kPeerProbe) > 0) sent[round].push_back(kit.take(pb::Envelope::kPeerProbe));
+        if (round < kDelayRounds) continue;
+        for (const Message& probe : sent[round - kDelayRounds]) {
+            pb::PeerProbe reply;
+            reply.set_is_reply(true);
+            reply.set_sent_us(probe->peer_probe().sent_us());
+            kit.deliver(message_of(reply), Address(probe->to_node(), pb::ACTOR_PEERS));
+        }
+    }
+    for (size_t round = sent.size() / 2; round < sent.size(); ++round) {
+        EXPECT_LE(sent[round].size(), 4U) << round;
+        for (const Message& probe : sent[round]) EXPECT_EQ(probe->peer_probe().wanted_size(), 0) << round;
+    }
 }
 
 }  // namespace
