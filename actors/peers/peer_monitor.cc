@@ -185,8 +185,8 @@ bool PeerMonitor::is_awaited(const Peer& peer) const {
            rounds_ <= new_link_round_ + 2 * uint64_t{settings_.silent_rounds()};
 }
 
-// Beside a broken link, the other peers respond promptly. If many respond late, CPUs are short, and silence is no sign of
-// a broken link. A relay would then cost two more handshakes and a probe of every peer in each round.
+// Beside a broken link, the other peers respond promptly. If many respond late, CPUs are short, and silence is no sign
+// of a broken link. A relay would then cost two more handshakes and a probe of every peer in each round.
 bool PeerMonitor::is_congested() const {
     if (peers_.size() <= kAlwaysProbedPeersMax) return false;
     size_t replies = 0;

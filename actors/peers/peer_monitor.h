@@ -13,8 +13,8 @@
 //      PeerUp, PeerDown  to the actors that track peers. A silent peer is down. A relayed one is down only for Raft.
 //      PeerProbe, DiskRequest, ClusterStatusRequest
 //
-// In a large cluster, a peer that is well is probed only in every third to sixteenth round, so that an idle node
-// costs no more with 64 members than with 9. One that misses a probe, or that another node cannot reach, is probed in every
+// In a large cluster, a peer that is well is probed only in every third to sixteenth round, so that an idle node costs
+// no more with 64 members than with 9. One that misses a probe, or that another node cannot reach, is probed in every
 // round.
 //
 // Silence is counted in rounds, not in time, so a node that was itself paused blames nobody. Apart from the time, the

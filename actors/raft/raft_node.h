@@ -20,8 +20,7 @@
 // Files: raft_node.cc (start, peers, proposals, effects), raft_node_requests.cc (reads, operators, status),
 // raft_node_snapshots.cc, raft_node_hosts.cc (members without the log), raft_node_resources.cc (memory and disk space:
 // NodeResources and ReleaseLogMemory from, GroupUsage to the ResourceMonitor; GroupLimits to FileService),
-// raft_node_pacing.cc (RepairTraffic to the ChunkService for the snapshot pieces that it receives),
-// raft_node_profiles.cc (batches of first profiles).
+// raft_node_pacing.cc (RepairTraffic to the ChunkService for the snapshot pieces that it receives).
 #pragma once
 
 #include <map>
