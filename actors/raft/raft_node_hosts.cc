@@ -24,6 +24,7 @@ namespace {
 constexpr uint64_t kTellEveryUs = 500'000;
 constexpr uint64_t kSilenceMaxUs = 3'000'000;  // By then there is no leader, for all that a host knows.
 constexpr int kUnbatchedHostsMax = 4;          // With five voters, nine nodes.
+constexpr size_t kRepeatedListsMax = 4;        // In each round.
 constexpr size_t kBatchedProfilesMax = 256;
 constexpr uint64_t kProfileBatchUs = 500'000;
 
@@ -50,7 +51,8 @@ bool can_be_batched(const pb::ChangeMembership& request, const Configuration& no
 // --- The leader
 
 // At once what is new, and twice a second that it still holds. A host that lacks that member list asks for it. Earlier
-// releases cannot ask, so they get the list each time.
+// releases cannot ask, so they get the list each time. Neither can a host that needs the list to learn the leader's
+// address, so a few hosts in turn get it unasked.
 void RaftNode::tell_hosts(bool is_due, Context& context) {
     if (context.self().instance != 0 || !core_->is_leader()) return;
     const bool is_new = core_->configuration_index() != facts_.index() || core_->term() != facts_.term();
@@ -62,9 +64,12 @@ void RaftNode::tell_hosts(bool is_due, Context& context) {
     *facts_.mutable_configuration() = core_->configuration().message();
     const auto& now = facts_.configuration().hosts();
     hosts.insert(now.begin(), now.end());  // Who has just left hears it, too.
-    pb::ClusterFacts told = facts_;
-    if (!is_new && facts_.configuration().feature_level() >= feature::kBriefFacts) told.clear_configuration();
-    for (const std::string& host : hosts) context.send(peer_address(host, context), message_of(told));
+    pb::ClusterFacts brief = facts_;
+    if (!is_new && facts_.configuration().feature_level() >= feature::kBriefFacts) brief.clear_configuration();
+    const uint64_t period = (hosts.size() + kRepeatedListsMax - 1) / kRepeatedListsMax;
+    uint64_t turn = context.now_us() / kTellEveryUs;
+    for (const std::string& host : hosts)
+        context.send(peer_address(host, context), message_of(++turn % period == 0 ? facts_ : brief));
     context.cancel_timer(facts_timer_);
     facts_timer_ = now.empty() ? 0 : context.arm_timer(kTellEveryUs, kFactsTimer);
 }

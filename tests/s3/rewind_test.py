@@ -441,7 +441,7 @@ class Rewind(OnService):
         settle()
         moment = now()
         for key in [*list(photos)[1:], "later.jpg"]:
-            s3.put(f"{self.bucket}/{key}", b"")
+            s3.put(f"{self.bucket}/{key}", b"garbage")
         s3.ok("DELETE", f"{self.bucket}/0.jpg")
         settle()
         return moment, photos
@@ -457,9 +457,9 @@ class Rewind(OnService):
         first.do("replicate", "add", "offsite", f"s3://{self.bucket}", *self.site.as_target(self.bucket), "--delete",
                  "--delete-delay=1s")
         moment, photos = self.accident(first, lambda: first.do("replicate", "status", "--wait=60s"))
-        self.assertEqual(set(self.contents().values()), {b""})
+        self.assertEqual(set(self.contents().values()), {b"garbage"})
         self.run_steps("If only the second site has versioning", moment, first)
-        self.assertEqual(first.contents(self.bucket), {**photos, "later.jpg": b""})
+        self.assertEqual(first.contents(self.bucket), {**photos, "later.jpg": b"garbage"})
         self.assertEqual(self.contents(), first.contents(self.bucket))
 
 
