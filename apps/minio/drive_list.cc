@@ -9,6 +9,7 @@
 #include "apps/operator/http_request.h"
 #include "runtime/path_arguments.h"
 #include "runtime/text.h"
+#include "runtime/text/log_text.h"
 #include "services/s3/protocol/words.h"
 
 namespace sandstore {
@@ -108,7 +109,8 @@ std::vector<ListedHost> expand_hosts(const std::vector<std::string>& arguments, 
         std::string error = "it names no directory";
         std::optional<HttpUrl> url = HttpUrl::parse(text, &error);
         if (!url || url->target.size() < 2)
-            throw std::invalid_argument(str_cat("bad drive URL: ", error, "; expected http://HOST:PORT/DIRECTORY"));
+            throw std::invalid_argument(str_cat("bad drive URL \"", redact_secrets(text), "\": ", error,
+                                                "; expected http://HOST:PORT/DIRECTORY"));
         if (!url->authority.ends_with(str_cat(":", url->server.port))) url->server.port = default_port;
         auto host = std::ranges::find(hosts, url->server, &ListedHost::server);
         if (host == hosts.end()) host = hosts.insert(host, {"", url->server, url->is_secure});

@@ -73,7 +73,7 @@ std::optional<MailboxCheckpoint> MailboxCheckpoint::decode(const std::string& te
 // --- Passes
 
 Task<std::optional<IndexedEntry>> MailboxIndexer::find_mailbox(std::string key) {
-    const std::vector<std::string> keys(1, std::move(key));
+    const std::vector<std::string> keys(1, key);
     std::vector<IndexedEntry> found = co_await index_.find_keys(keys, false);
     if (found.empty() || !has_fact(found[0].facts, kMailboxFact)) co_return std::nullopt;
     co_return std::move(found[0]);

@@ -232,7 +232,7 @@ std::string render_source_document(const AttachedSource& source, const SourceIte
         sync.add("inode", str_cat(attributes.inode()));
     }
     document.add("tags", pairs_as_json(item.tags));
-    if (is_message_key(item.entry.key)) add_message_fields(*options.extraction, &document);
+    if (options.extraction && is_message_key(item.entry.key)) add_message_fields(*options.extraction, &document);
     UnreadReasons reasons;
     const char* status = add_content(item, options, &reasons, &document);
     add_reason_facts(reasons, status, &sync["stamp"]);

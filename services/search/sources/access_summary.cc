@@ -94,7 +94,9 @@ void AccessSummary::unbind(Directories::iterator directory) {
 void AccessSummary::unbind_previous(const std::string& key) {
     const std::string parent = parent_prefix_of(key);
     auto previous = directories_.lower_bound(key);
-    if (previous == directories_.begin() || !(--previous)->first.starts_with(parent)) return;
+    if (previous == directories_.begin()) return;
+    --previous;
+    if (!previous->first.starts_with(parent)) return;
     previous = directories_.find(previous->first.substr(0, previous->first.find(kKeySeparator, parent.size())));
     if (previous != directories_.end() && (previous->second.end.empty() || key <= previous->second.end))
         unbind(previous);

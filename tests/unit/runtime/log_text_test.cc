@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "runtime/one_line.h"
+#include "runtime/text.h"
 
 namespace sandstore {
 namespace {
@@ -28,8 +29,8 @@ TEST(LogText, every_form_of_a_credential_is_redacted) {
                                                          {"/api/shared/", ""},
                                                          {"%2Fapi%2Fshared%2F", ""}};
     for (const auto& [before, after] : forms) {
-        const std::string redacted = before + "REDACTED" + after;
-        EXPECT_EQ(redact_secrets(before + secret + after), redacted);
+        const std::string redacted = str_cat(before, "REDACTED", after);
+        EXPECT_EQ(redact_secrets(str_cat(before, secret, after)), redacted);
         EXPECT_EQ(redact_secrets(redacted), redacted);
     }
     EXPECT_EQ(redact_secrets("a eyJhbGciOiJFUzI1NiJ9.eyJzdWIiOiIxIn0.c2ln b"), "a REDACTED b");
