@@ -36,7 +36,7 @@ constexpr uint64_t kOcrMemoryBytesMin = uint64_t{256} << 20;  // Between these, 
 constexpr uint64_t kOcrMemoryBytesMax = uint64_t{1} << 30;
 constexpr int kReaderPollMs = 100;
 constexpr uint64_t kReaderStallMsMax = 120'000;  // Without any output or use of the CPU.
-constexpr int kOcrNiceness = 10;  // More than the node's. On a busy CPU, it gets a tenth of what another process does.
+constexpr int kOcrNiceness = 5;  // More than the node's. On a busy CPU, it gets a third of what another process does.
 constexpr size_t kKeptErrorBytesMax = 64 << 10;
 constexpr size_t kReaderErrorBytesMax = 200;
 

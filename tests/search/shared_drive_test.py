@@ -66,6 +66,14 @@ def message(subject: str, body: str, *attachments: tuple[str, str, bytes]) -> by
             bytes(mail(subject, body, attachments).as_bytes()) + b"\n")
 
 
+def command_line_of(pid: str) -> bytes:
+    """Empty if the process has ended."""
+    try:
+        return pathlib.Path(f"/proc/{pid}/cmdline").read_bytes()
+    except (FileNotFoundError, ProcessLookupError):
+        return b""
+
+
 class SharedDrive(AccessTest):
     def begin(self, files: dict[str, bytes], *changes: str, **flags: str) -> None:
         self.prepare(size=1, **flags)
@@ -94,13 +102,16 @@ class SharedDrive(AccessTest):
         self.do("index", "status", "--wait")
 
     def restart(self, **flags: str) -> None:
+        self.start_again(**flags)
+        self.settle()
+
+    def start_again(self, **flags: str) -> None:
         node = self.nodes.nodes[0]
         node.terminate()
         node.flags.update(flags)
         node.start()
         self.await_ready()
         self.admin = self.client(self.root).await_ready()
-        self.settle()
 
     def client(self, who: dict[str, str]) -> Search:
         client = Search(self.nodes.nodes[0].search_port,
@@ -319,8 +330,10 @@ class SharedDrive(AccessTest):
                     "Inbox": message("fax", "see", ("a.png", "image/png", picture_of("Anchorage", "-png")))},
                    **{"search-ocr": "off"})
         self.assertEqual(self.unread(), dict.fromkeys(["scan.pdf", "photo.png", "blank.pdf", "Inbox"], ["scan"]))
-        self.restart(**{"search-ocr": "eng"})
-        wait_until("OCR has ended", lambda: ["ocr_pending"] not in self.unread().values())
+        self.start_again(**{"search-ocr": "eng"})
+        # OCR has a low priority, so it takes many times as long while other suites run.
+        wait_until("OCR has ended", lambda: list(self.unread().values()) == [["illegible"]], seconds=300)
+        self.settle()
         self.assertEqual(sorted(self.found("harbour | lighthouse | anchorage")), ["fax", "photo.png", "scan.pdf"])
         self.assertEqual(self.unread(), {"blank.pdf": ["illegible"]})
         self.restart(**{"search-ocr": "off"})
@@ -336,9 +349,9 @@ class SharedDrive(AccessTest):
 
         def recognizers() -> list[int]:
             return [int(pid) for children in threads.glob("*/children") for pid in children.read_text().split()
-                    if b"tesseract" in pathlib.Path(f"/proc/{pid}/cmdline").read_bytes()]
+                    if b"tesseract" in command_line_of(pid)]
 
-        os.kill(wait_until("Tesseract runs", recognizers)[0], signal.SIGSTOP)
+        os.kill(wait_until("Tesseract runs", recognizers, seconds=300)[0], signal.SIGSTOP)
         self.do("fs", "put", "-", "/d/late.docx", content=word("<w:t>whimbrel</w:t>"))
         late = time.monotonic()
         wait_until("the other file is found", lambda: self.found("whimbrel"))
