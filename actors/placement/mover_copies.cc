@@ -169,7 +169,17 @@ std::vector<std::string> Mover::places_for(const ChunkKey& key, PageChunk& chunk
         if (kept.size() != places.size() - 1) return std::nullopt;  // Some of the nodes are not known yet.
         return *std::ranges::find_if(places, [&](const auto& node) { return std::ranges::count(kept, node) == 0; });
     };
-    std::vector<std::string> places = next_places(chunk.copies, round_->nodes, choose, choose_surplus);
+    // A copy that an earlier move has left behind saves a transfer, but only counts where a new one could go too.
+    ChunkCopies usable = chunk.copies;
+    for (const std::string& holder : chunk.copies.holders) {
+        if (!round_->nodes.stays(holder) || std::ranges::count(usable.places, holder) > 0) continue;
+        const Placement::Vacancy vacancy = review(round_->page).vacancy(key, chunk, usable.places);
+        const std::optional<Crowding> least = placement_.least_crowding(vacancy);
+        if (!least || vacancy.rule.crowding(nodes_.location_of(holder), vacancy.neighbors) <= *least) continue;
+        usable.holders.erase(holder);
+        if (!usable.can_be_copied()) usable.holders.insert(holder);
+    }
+    std::vector<std::string> places = next_places(usable, round_->nodes, choose, choose_surplus);
     if (places == chunk.copies.places) spread(key, chunk, &places, context);
     if (places == chunk.copies.places) balance(key, chunk, &places);
     return places;
