@@ -108,7 +108,7 @@ void RaftNode::on_profiles_timer(Context& context) {
         *batch.add_changes() = request.changes(0);
         askers.push_back(std::move(asker));
     }
-    // A request that is refused for good gets its own reason only while no change is in progress.
+    // A request that is refused permanently gets its own reason only while no change is in progress.
     for (const auto& [asker, request] : others) change_membership(request, {asker}, context);
     if (!askers.empty()) change_membership(batch, std::move(askers), context);
 }

@@ -33,7 +33,7 @@ class TargetBucket {
 
     // Creates the bucket if it is absent. Afterwards no request of an earlier run takes effect.
     void begin_run(bool follows_minio);
-    // Admits clients, for good. Returns the cluster's time from before that, in whole seconds.
+    // Admits clients, permanently. Returns the cluster's time from before that, in whole seconds.
     uint64_t open();
 
     void list(const std::function<void(const std::string& key, const History& history)>& visit) const;

@@ -212,7 +212,7 @@ void NodeInstaller::allow_directories() const {
     allow_service_directories(writable, settings_.drives().empty() ? settings_.get("data_dir") : "");
 }
 
-// Only a restart gives the service access to the new directories, and divides the memory anew.
+// Only a restart gives the service access to the new directories, and redistributes the memory.
 bool NodeInstaller::add_drives(const std::vector<std::string>& arguments) {
     const std::vector<std::string> added = settings_.add_drives(arguments);
     if (added.empty()) return false;

@@ -1,5 +1,5 @@
 // The life of a bucket that receives another server's versions with their IDs, times and locks
-// (docs/design/server-migration.md). It is created closed, and is opened once and for good.
+// (docs/design/server-migration.md). It is created closed, and opening it is permanent.
 //
 // While it is closed, only steps of the current run change its objects, and may remove locked versions. Beginning a run
 // and opening the bucket both replace the run in the bucket's row, raise the epoch there, and then seal the ranges.

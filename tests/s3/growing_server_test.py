@@ -229,7 +229,7 @@ class GrowingServer(S3Test):
                 return was_online
             wait_until("it is back", is_back, RECOVERY_S)
 
-    @unittest.skipUnless(IS_LONG, "needs the program of release 0.6; see make test-long")
+    @unittest.skipUnless(IS_LONG, "runs with SANDSTORE_TEST_LONG=1")
     def test_servers_of_the_last_release_grow(self) -> None:
         earlier = os.environ.get("SANDSTORE_TEST_EARLIER_PROGRAM") or subprocess.run(
             [f"{harness.SOURCE_DIR}/scripts/release-program", "64dbe2de"], stdout=subprocess.PIPE, text=True,

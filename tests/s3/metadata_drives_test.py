@@ -52,10 +52,11 @@ class MetadataDrives(S3Test):
             self.assertEqual(S3(node.s3_port).get("bucket/small").body, content, node.node_id)
 
     def test_a_lost_ssd_costs_no_chunk(self) -> None:
+        # Until every node has recorded its host, a large object may get another scheme than 4+2.
+        wait_until("the SSDs hold and lead the metadata", self.has_settled, SETTLING_S)
         objects = {f"bucket/{size}": os.urandom(size) for size in (100, 20_000, MIB)}
         for key, content in objects.items():
             S3(self.ssds[0].s3_port).put(key, content)
-        wait_until("the SSDs hold and lead the metadata", self.has_settled, SETTLING_S)
         wait_until("three replicas and 4+2 fragments are reported", lambda: sum(self.chunks().values()) == 9)
         before = self.chunks()
         self.assertEqual([before[node.node_id] for node in self.ssds], [0, 0, 0])

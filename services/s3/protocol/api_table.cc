@@ -155,6 +155,10 @@ constexpr OperationRules kOperationRules[] = {
     {"PutDialect", {kBodyHeaders}},
     {"GetBucketDialect"},
     {"ListPublicGrants", {}, "continuation-token"},
+    {"GetImportSupport"},
+    {"GetBucketImport"},
+    {"PutBucketImport", {kBodyHeaders}},
+    {"DeleteBucketImport"},
     {"GetBucketQuota"},
     {"PutBucketQuota", {kBodyHeaders}},
 };

@@ -127,7 +127,7 @@ Task<ServiceResponse> TwoSites::serve_object(ModelRequest request) {
     const std::string version_id(value_in(request.query, "versionId"));
     Object* object = find(request.site, request.key, version_id);
     if (request.method == "DELETE") {
-        check(version_id.empty(), "a version is deleted for good: " + request.key);
+        check(version_id.empty(), "a version is permanently deleted: " + request.key);
         if (!link.may_delete) co_return ServiceResponse{.code = 403};
         co_return co_await commit(request, std::nullopt);
     }
