@@ -32,6 +32,9 @@
 #define REQUIRES_SHARED(...) SANDSTORE_LOCK_ATTRIBUTE(requires_shared_capability(__VA_ARGS__))
 // For a function that takes the mutexes itself: the caller must not hold them.
 #define EXCLUDES(...) SANDSTORE_LOCK_ATTRIBUTE(locks_excluded(__VA_ARGS__))
+// For an accessor of a field that changes only under two mutexes, so that either one suffices to read it. The field is
+// GUARDED_BY the other one. Callers are checked, but the accessor's body is not.
+#define READS_UNDER(mutex) SANDSTORE_LOCK_ATTRIBUTE(requires_capability(mutex), no_thread_safety_analysis)
 // For a function that returns a SharedLock of the mutex. Its callers are checked, but its own body cannot be.
 #define RETURNS_SHARED_LOCK(mutex) SANDSTORE_LOCK_ATTRIBUTE(acquire_shared_capability(mutex), no_thread_safety_analysis)
 
@@ -49,12 +52,14 @@ class SANDSTORE_LOCK_ATTRIBUTE(capability("mutex")) ThreadMutex {
 class SANDSTORE_LOCK_ATTRIBUTE(scoped_lockable) MutexLock {
  public:
     explicit MutexLock(ThreadMutex& mutex) SANDSTORE_LOCK_ATTRIBUTE(acquire_capability(mutex)) : lock_(mutex.mutex_) {}
+    MutexLock(ThreadMutex& mutex, std::defer_lock_t later) EXCLUDES(mutex) : lock_(mutex.mutex_, later) {}
     MutexLock(const MutexLock&) = delete;
     MutexLock& operator=(const MutexLock&) = delete;
     ~MutexLock() SANDSTORE_LOCK_ATTRIBUTE(release_capability()) = default;
 
     void unlock() SANDSTORE_LOCK_ATTRIBUTE(release_capability()) { lock_.unlock(); }
     void lock() SANDSTORE_LOCK_ATTRIBUTE(acquire_capability()) { lock_.lock(); }
+    bool try_lock() SANDSTORE_LOCK_ATTRIBUTE(try_acquire_capability(true)) { return lock_.try_lock(); }
 
  private:
     friend class ThreadCondition;
@@ -73,7 +78,11 @@ class ThreadCondition {
     void wait(MutexLock& lock, Predicate is_ready) {
         variable_.wait(lock.lock_, std::move(is_ready));
     }
-    // Returns the last result of `is_ready`, which is false only after the timeout.
+    // These return the last result of `is_ready`, which is false only when the time is up.
+    template <typename Predicate>
+    bool wait_until(MutexLock& lock, std::chrono::steady_clock::time_point deadline, Predicate is_ready) {
+        return variable_.wait_until(lock.lock_, deadline, std::move(is_ready));
+    }
     template <typename Count, typename Period, typename Predicate>
     bool wait_for(MutexLock& lock, std::chrono::duration<Count, Period> timeout, Predicate is_ready) {
         return variable_.wait_for(lock.lock_, timeout, std::move(is_ready));
