@@ -21,15 +21,19 @@ class CostOfEventsTest(harness.ClusterTest):
         for event, (small, large) in rows.items():
             self.assertLess(large - small, 9 * CHUNKS, f"{event}: less than one row for each further chunk")
 
+    def check_a_failed_drive_and_a_drain(self, chunks):
+        events = self.events()
+        events.grow_to(chunks)
+        # A shared rebuild leaves a few surplus replicas, whose buckets every round lists. So it comes last.
+        leader = events.cluster.await_leader()
+        drained = next(node for node in events.cluster.nodes if node is not leader)
+        self.assertLessEqual(events.drain(drained).listed, 2 * chunks + 10 * PAGE)
+        first, rest = events.lose_drive()
+        self.assertLessEqual(first.listed + rest.listed, 2 * chunks + 10 * PAGE)
+
     def test_a_failed_drive_and_a_drain_list_each_chunk_about_once(self):
-        for chunks in CHUNKS, 10 * CHUNKS:
-            with self.subTest(chunks):
-                events = self.events()
-                events.grow_to(chunks)
-                # A shared rebuild leaves a few surplus replicas, whose buckets every round lists. So it comes last.
-                leader = events.cluster.await_leader()
-                drained = next(node for node in events.cluster.nodes if node is not leader)
-                self.assertLessEqual(events.drain(drained).listed, 2 * chunks + 10 * PAGE)
-                first, rest = events.lose_drive()
-                self.assertLessEqual(first.listed + rest.listed, 2 * chunks + 10 * PAGE)
-                events.cluster.close()
+        self.check_a_failed_drive_and_a_drain(CHUNKS)
+
+    @harness.long_running
+    def test_they_do_so_with_ten_times_the_chunks(self):
+        self.check_a_failed_drive_and_a_drain(10 * CHUNKS)
