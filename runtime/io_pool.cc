@@ -59,11 +59,12 @@ IoPool::~IoPool() {
 
 void IoPool::stop() {
     {
-        const std::lock_guard lock(mutex_);
+        const MutexLock lock(mutex_);
         is_stopping_ = true;
     }
     submitted_.notify_all();
     for (std::thread& thread : threads_) thread.join();
+    const MutexLock lock(mutex_);
     while (IoJob* job = take_next()) job->is_in_pool_ = false;
     for (IoJob* job : finished_) job->is_in_pool_ = false;
     thread_io_pool = nullptr;
@@ -75,14 +76,14 @@ void IoPool::submit(IoJob* job) {
     job->is_in_pool_ = true;
     job->submitted_us_ = SystemClock().monotonic_us();
     {
-        const std::lock_guard lock(mutex_);
+        const MutexLock lock(mutex_);
         queues_[job->work_class_.index()].push_back(job);
     }
     submitted_.notify_one();
 }
 
 void IoPool::withdraw(IoJob* job) {
-    std::unique_lock lock(mutex_);
+    MutexLock lock(mutex_);
     ended_.wait(lock, [job] { return !job->is_running_; });
     std::erase(queues_[job->work_class_.index()], job);
     std::erase(finished_, job);
@@ -108,7 +109,7 @@ void IoPool::serve() {
     // A thread of this policy does not preempt the loop that wakes it.
     const sched_param no_priority{};
     pthread_setschedparam(pthread_self(), SCHED_BATCH, &no_priority);
-    for (std::unique_lock lock(mutex_); !is_stopping_;) {
+    for (MutexLock lock(mutex_); !is_stopping_;) {
         IoJob* job = take_next();
         if (job == nullptr) {
             submitted_.wait(lock);
@@ -135,7 +136,7 @@ void IoPool::complete_jobs() {
     eventfd_read(wake_, &count);
     std::vector<IoJob*> finished;
     {
-        const std::lock_guard lock(mutex_);
+        const MutexLock lock(mutex_);
         finished.swap(finished_);
     }
     for (IoJob* job : finished) {

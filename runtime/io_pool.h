@@ -6,15 +6,14 @@
 #pragma once
 
 #include <array>
-#include <condition_variable>
 #include <deque>
 #include <exception>
 #include <functional>
-#include <mutex>
 #include <thread>
 #include <vector>
 
 #include "runtime/loop_scheduler.h"
+#include "runtime/thread_mutex.h"
 
 struct event;
 struct event_base;
@@ -41,7 +40,7 @@ class IoPool {
 
     void submit(IoJob* job);
     void withdraw(IoJob* job);
-    IoJob* take_next();
+    IoJob* take_next() REQUIRES(mutex_);
     void serve();
     void complete_jobs();
     void stop();
@@ -52,14 +51,14 @@ class IoPool {
     event* wake_event_ = nullptr;
     std::vector<std::thread> threads_;
 
-    std::mutex mutex_;  // For all below.
-    std::condition_variable submitted_;
-    std::condition_variable ended_;
-    std::array<std::deque<IoJob*>, WorkClass::kCount>
-        queues_;  // Served in rotation. A connection has at most two jobs.
-    size_t next_queue_ = 0;
-    std::vector<IoJob*> finished_;
-    bool is_stopping_ = false;
+    ThreadMutex mutex_;
+    ThreadCondition submitted_;
+    ThreadCondition ended_;
+    // The queues are served in rotation. A connection has at most two jobs.
+    std::array<std::deque<IoJob*>, WorkClass::kCount> queues_ GUARDED_BY(mutex_);
+    size_t next_queue_ GUARDED_BY(mutex_) = 0;
+    std::vector<IoJob*> finished_ GUARDED_BY(mutex_);
+    bool is_stopping_ GUARDED_BY(mutex_) = false;
 };
 
 // One job at a time. For the event loop's thread.

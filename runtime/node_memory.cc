@@ -113,7 +113,7 @@ void NodeMemory::sample(uint64_t resident_bytes, bool is_after_trim) {
     const uint64_t charged = charged_;
     uncharged_ = std::max(resident_bytes - std::min(resident_bytes, charged), kUnchargedBytesMin);
     const uint64_t wanted_bytes = denied_.exchange(0);
-    const std::lock_guard lock(probes_mutex_);
+    const MutexLock lock(probes_mutex_);
     for (MemoryProbe* probe : probes_) {
         const uint64_t before = probe->charge_.bytes();
         const uint64_t now = probe->measure_(cache_allowance(probe->use_, wanted_bytes));
@@ -202,13 +202,13 @@ void SlowClientMemory::resize(uint64_t bytes) {
 // --- Waiting
 
 void NodeMemory::set_waker(std::function<void()> wake) {
-    const std::lock_guard lock(waker_mutex_);
+    const MutexLock lock(waker_mutex_);
     wake_ = std::move(wake);
 }
 
 void NodeMemory::wake() {
     if (is_woken_.exchange(true)) return;
-    const std::lock_guard lock(waker_mutex_);
+    const MutexLock lock(waker_mutex_);
     if (wake_) wake_();
 }
 
@@ -333,12 +333,12 @@ MemoryWait MemoryReservation::grow_first(uint64_t bytes) {
 
 MemoryProbe::MemoryProbe(MemoryUse use, Measure measure, NodeMemory& memory)
     : memory_(memory), use_(use), measure_(std::move(measure)), charge_(use, 0, memory) {
-    const std::lock_guard lock(memory_.probes_mutex_);
+    const MutexLock lock(memory_.probes_mutex_);
     memory_.probes_.push_back(this);
 }
 
 MemoryProbe::~MemoryProbe() {
-    const std::lock_guard lock(memory_.probes_mutex_);
+    const MutexLock lock(memory_.probes_mutex_);
     memory_.probes_.remove(this);
 }
 

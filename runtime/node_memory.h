@@ -17,9 +17,9 @@
 #include <functional>
 #include <list>
 #include <memory>
-#include <mutex>
 #include <string_view>
 
+#include "runtime/thread_mutex.h"
 #include "runtime/work_class.h"
 
 namespace sandstore {
@@ -134,10 +134,10 @@ class NodeMemory {
     std::atomic<uint64_t> trims_ = 0;      // Samples that followed a trim.
     std::atomic<size_t> waiter_count_ = 0;
     std::atomic<bool> is_woken_ = false;
-    std::mutex waker_mutex_;
-    std::function<void()> wake_;
-    std::mutex probes_mutex_;
-    std::list<MemoryProbe*> probes_;
+    ThreadMutex waker_mutex_;
+    std::function<void()> wake_ GUARDED_BY(waker_mutex_);
+    ThreadMutex probes_mutex_;
+    std::list<MemoryProbe*> probes_ GUARDED_BY(probes_mutex_);
 };
 
 NodeMemory& node_memory();  // The account of this process.

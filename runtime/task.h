@@ -15,6 +15,7 @@
 #include <optional>
 #include <utility>
 
+#include "runtime/task_owner.h"
 #include "runtime/work_class.h"
 
 namespace sandstore {
@@ -42,13 +43,22 @@ class [[nodiscard]] Task {
         struct End : std::suspend_always {
             std::coroutine_handle<> await_suspend(Handle ended) noexcept { return ended.promise().waiter; }
         };
+        promise_type() = default;
+        // The compiler passes the coroutine's arguments, beginning with the object of a member function.
+        template <typename... Arguments>
+        explicit promise_type(const TaskOwner& owner, const Arguments&...) : count(owner) {}
+
         Task get_return_object() { return Task(Handle::from_promise(*this)); }
         std::suspend_never initial_suspend() noexcept { return {}; }
-        End final_suspend() noexcept { return {}; }
+        End final_suspend() noexcept {
+            count.end();
+            return {};
+        }
         void unhandled_exception() { failure = std::current_exception(); }
 
         std::coroutine_handle<> waiter = std::noop_coroutine();
         std::exception_ptr failure;
+        TaskOwner::Count count;
     };
 
     Task(Task&& other) noexcept : handle_(std::exchange(other.handle_, nullptr)) {}

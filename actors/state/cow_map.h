@@ -22,34 +22,18 @@
 #include <memory>
 #include <span>
 #include <string>
+#include <string_view>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
 #include "actors/state/cow_nodes.h"
+#include "actors/state/cow_sums.h"
 #include "runtime/check.h"
 #include "runtime/map_reads.h"
 #include "runtime/planted.h"
 
 namespace sandstore {
-
-struct NoWeight {
-    template <typename Value>
-    uint64_t operator()(const Value&) const {
-        return 0;
-    }
-};
-
-// A further sum over the entries. A tally is a function of key and value whose results have += and -=.
-struct NoTally {
-    struct Sum {
-        void operator+=(const Sum&) {}
-        void operator-=(const Sum&) {}
-    };
-    template <typename Key, typename Value>
-    Sum operator()(const Key&, const Value&) const {
-        return {};
-    }
-};
 
 template <typename Key, typename Value, typename Less = std::less<>, typename Weight = NoWeight,
           typename Tally = NoTally>
@@ -358,8 +342,12 @@ class CowMap : CowNodes<Key, Value, Tally> {
     template <typename Sought>
     static size_t child_index(const Inner* inner, const Sought& key) {
         const std::span<const Key> keys(inner->keys().data() + 1, inner->count - size_t{1});
-        if constexpr (Nodes::kHasByteKeys) return inner->prefixes().upper_bound(keys, key);
-        return static_cast<size_t>(std::upper_bound(keys.begin(), keys.end(), key, Less()) - keys.begin());
+        if constexpr (Nodes::kHasByteKeys) {
+            static_assert(std::is_same_v<Less, std::less<std::string_view>>, "the prefixes are in byte order");
+            return inner->prefixes().upper_bound(keys, key);
+        } else {
+            return static_cast<size_t>(std::upper_bound(keys.begin(), keys.end(), key, Less()) - keys.begin());
+        }
     }
 
     template <typename Choose>

@@ -7,11 +7,11 @@
 #include <atomic>
 #include <cstring>
 #include <map>
-#include <mutex>
 
 #include "apps/backup/backup_tools.h"
 #include "apps/common/files.h"
 #include "runtime/text.h"
+#include "runtime/thread_mutex.h"
 
 namespace sandstore {
 namespace {
@@ -95,24 +95,24 @@ class ScratchEnv final : public leveldb::EnvWrapper {
         return open(name, file);
     }
     Status NewWritableFile(const std::string& name, leveldb::WritableFile** file) override {
-        const std::lock_guard lock(mutex_);
+        const MutexLock lock(mutex_);
         *file = new Writer(this, name, files_[name] = std::make_shared<ScratchFile>());
         return {};
     }
     bool FileExists(const std::string& name) override { return find(name) != nullptr; }
     Status GetChildren(const std::string& folder, std::vector<std::string>* names) override {
-        const std::lock_guard lock(mutex_);
+        const MutexLock lock(mutex_);
         names->clear();
         for (const auto& [name, file] : files_) names->push_back(name.substr(folder.size() + 1));
         return {};
     }
     Status RemoveFile(const std::string& name) override {
-        const std::lock_guard lock(mutex_);
+        const MutexLock lock(mutex_);
         files_.erase(name);
         return {};
     }
     Status RenameFile(const std::string& from, const std::string& to) override {
-        const std::lock_guard lock(mutex_);
+        const MutexLock lock(mutex_);
         if (auto file = files_.extract(from)) files_[to] = std::move(file.mapped());
         return {};
     }
@@ -142,7 +142,7 @@ class ScratchEnv final : public leveldb::EnvWrapper {
     };
 
     std::shared_ptr<ScratchFile> find(const std::string& name) {
-        const std::lock_guard lock(mutex_);
+        const MutexLock lock(mutex_);
         return files_.contains(name) ? files_[name] : nullptr;
     }
     Status open(const std::string& name, auto** reader) {
@@ -184,8 +184,8 @@ class ScratchEnv final : public leveldb::EnvWrapper {
     const bool needs_disk_;
     const std::shared_ptr<const BackupCipher> cipher_ = scratch_cipher();
     int descriptor_ = -1;
-    std::mutex mutex_;
-    std::map<std::string, std::shared_ptr<ScratchFile>> files_;
+    ThreadMutex mutex_;
+    std::map<std::string, std::shared_ptr<ScratchFile>> files_ GUARDED_BY(mutex_);
 };
 
 }  // namespace

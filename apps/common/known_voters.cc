@@ -9,7 +9,6 @@
 #include <chrono>
 #include <cstdint>
 #include <filesystem>
-#include <mutex>
 #include <optional>
 #include <system_error>
 #include <utility>
@@ -26,6 +25,7 @@
 #include "runtime/input_text.h"
 #include "runtime/private_files.h"
 #include "runtime/text.h"
+#include "runtime/thread_mutex.h"
 
 namespace sandstore {
 namespace {
@@ -34,10 +34,10 @@ constexpr std::chrono::milliseconds kAcceptWait{1'500};  // Enough for one lost 
 constexpr std::chrono::milliseconds kAcceptHeadStart{20};
 
 struct VotersFile {
-    std::mutex mutex;
-    std::string path;
-    std::vector<std::string> dialed;
-    std::vector<std::string> voters;
+    ThreadMutex mutex;
+    std::string path GUARDED_BY(mutex);
+    std::vector<std::string> dialed GUARDED_BY(mutex);
+    std::vector<std::string> voters GUARDED_BY(mutex);
 };
 
 VotersFile& voters_file() {
@@ -109,7 +109,7 @@ std::vector<std::string> successors_of(const std::vector<std::string>& named, co
 
 void remember_voters_in(std::string path, std::vector<std::string> dialed) {
     VotersFile& file = voters_file();
-    const std::lock_guard lock(file.mutex);
+    const MutexLock lock(file.mutex);
     file.path = std::move(path);
     file.dialed = std::move(dialed);
     file.voters.clear();
@@ -118,7 +118,7 @@ void remember_voters_in(std::string path, std::vector<std::string> dialed) {
 
 void remember_voters(const std::vector<std::string>& dialed, const std::vector<std::string>& voters) {
     VotersFile& file = voters_file();
-    const std::lock_guard lock(file.mutex);
+    const MutexLock lock(file.mutex);
     if (file.path.empty() || dialed != file.dialed || voters.empty() || voters == file.voters) return;
     file.voters = voters;
     if (voters == voters_in_file(file.path)) return;

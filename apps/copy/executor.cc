@@ -14,6 +14,7 @@
 #include "apps/copy/guards.h"
 #include "apps/copy/interruption.h"
 #include "runtime/text.h"
+#include "runtime/thread_mutex.h"
 
 namespace sandstore {
 namespace {
@@ -62,19 +63,30 @@ class CopyExecutor {
         for_each(std::move(batch), &CopyExecutor::perform);
         if (copier_ != nullptr) copier_->end_copies();
         for_each(std::exchange(retries_, {}), &CopyExecutor::copy_content);
-        flush_directories();
-        for_each(std::exchange(copied_, {}), &CopyExecutor::remove_source);
-        if (!removed_.empty()) await_mounts();
+        Steps copied = take_copied();
+        flush_directories(copied);
+        for_each(std::move(copied), &CopyExecutor::remove_source);
+        const Steps removed = take_removed();
+        if (!removed.empty()) await_mounts(removed);
         std::set<std::string> directories;
-        for (const CopyStep& step : removed_) directories.insert(job_.from.at(step.name).parent().path);
-        for_each(std::exchange(removed_, {}), &CopyExecutor::confirm_move);
+        for (const CopyStep& step : removed) directories.insert(job_.from.at(step.name).parent().path);
+        for_each(removed, &CopyExecutor::confirm_move);
         for (const std::string& directory : directories) job_.from.tree->prune(directory);
     }
 
-    void flush_directories() {
+    Steps take_copied() {
+        const MutexLock lock(mutex_);
+        return std::exchange(copied_, {});
+    }
+    Steps take_removed() {
+        const MutexLock lock(mutex_);
+        return std::exchange(removed_, {});
+    }
+
+    void flush_directories(const Steps& copied) {
         std::set<uint64_t> flushed;  // Devices.
         partly_flushed_.clear();
-        for (const CopyStep& step : copied_) {
+        for (const CopyStep& step : copied) {
             const CopyEnd directory = job_.to.at(step.name).parent();
             if (!directory.is_local() || partly_flushed_.contains(directory.path)) continue;
             const uint64_t device = directory.find().device;
@@ -86,10 +98,10 @@ class CopyExecutor {
         }
     }
 
-    void await_mounts() {
+    void await_mounts(const Steps& removed) {
         if (!sees_locks_) return std::this_thread::sleep_for(kQuietPeriod);
         std::set<uint64_t> inodes;
-        for (const CopyStep& step : removed_) inodes.insert(step.source.inode);
+        for (const CopyStep& step : removed) inodes.insert(step.source.inode);
         const auto deadline = std::chrono::steady_clock::now() + (has_silent_mount_ ? kQuietPeriod : kMountsWaitMax);
         while (!job_.cluster->are_removals_seen(inodes) && !is_interrupted()) {
             if (std::chrono::steady_clock::now() >= deadline) {
@@ -331,7 +343,7 @@ class CopyExecutor {
     void done(CopyReport::Event event, const CopyStep& step, const FileCopy& file) {
         if (!options_.moves) return report_.add(event, step.name, event == CopyReport::kCopied ? file.source.size : 0);
         if (!acts_) return report_.add(CopyReport::kMoved, step.name);
-        const std::lock_guard lock(mutex_);
+        const MutexLock lock(mutex_);
         // A file must be unchanged since it was listed. The listing of a bucket lacks details for that comparison.
         const TreeEntry& source = file.from.is_bucket() ? file.source : step.source;
         copied_.push_back({step.phase, step.action, step.name, source, file.target});
@@ -339,13 +351,13 @@ class CopyExecutor {
 
     void remove_source(const CopyStep& step, FileCopy& file) {
         SANDSTORE_CHECK(options_.moves && acts_ && file.source.exists(), "deleting the source ", file.from.text());
-        std::unique_lock<std::mutex> lock;
+        std::optional<MutexLock> lock;
         if (file.source.inode != 0) {
             const auto now = std::chrono::system_clock::now().time_since_epoch();
             if (std::chrono::microseconds(file.source.modified().us) > now - 2 * kQuietPeriod)
                 std::this_thread::sleep_until(planned_at_ + kQuietPeriod);
             // Removing one hard link changes the change time of the others, and in a directory bucket their ETag.
-            lock = std::unique_lock(inode_locks_[file.source.inode % inode_locks_.size()]);
+            lock.emplace(inode_locks_[file.source.inode % inode_locks_.size()]);
             if (file.from.is_bucket()) file.source.etag = file.from.find().etag;
         }
         if (file.source.is_file() && partly_flushed_.contains(file.to.parent().path)) files_->flush(file.to.path);
@@ -359,7 +371,7 @@ class CopyExecutor {
         file.source.changed_ns = now.changed_ns;
         const bool may_return = file.from.tree->remove_moved(file.from.path, file.source);
         if (!may_return || !file.source.is_file()) return report_.add(CopyReport::kMoved, step.name);
-        const std::lock_guard adding(mutex_);
+        const MutexLock adding(mutex_);
         removed_.push_back(step);
     }
 
@@ -421,11 +433,11 @@ class CopyExecutor {
     const bool keeps_facts_ = !job_.has_bucket() && (job_.is_tree || options_.moves);
     const std::chrono::steady_clock::time_point planned_at_ = std::chrono::steady_clock::now();
     std::optional<FileWriters> writers_;
-    bool sees_locks_ = false;  // The sources of a move are files of the cluster at --servers.
-    std::array<std::mutex, 64> inode_locks_;
-    std::mutex mutex_;
-    Steps copied_;   // Of this batch of a move. Guarded by `mutex_`.
-    Steps removed_;  // Likewise: those that may return.
+    bool sees_locks_ = false;                  // The sources of a move are files of the cluster at --servers.
+    std::array<ThreadMutex, 64> inode_locks_;  // Guards no field: the names of one file are removed in turn.
+    ThreadMutex mutex_;
+    Steps copied_ GUARDED_BY(mutex_);   // Of this batch of a move.
+    Steps removed_ GUARDED_BY(mutex_);  // Those of `copied_` that may return.
     bool has_silent_mount_ = false;
     std::set<std::string> partly_flushed_;  // Directories of this batch whose files each need their own flush.
 

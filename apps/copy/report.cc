@@ -15,7 +15,7 @@ std::string shown(std::string_view name) {
 }
 
 void CopyReport::add(Event event, const std::string& name, uint64_t bytes) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     counts_.copied += event <= kMoved;
     counts_.removed += event == kRemoved;
     counts_.skipped += event == kSkipped;
@@ -40,7 +40,7 @@ void CopyReport::add(Event event, const std::string& name, uint64_t bytes) {
 }
 
 void CopyReport::fail(const std::string& name, const std::string& why) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     ++counts_.failed;
     const std::string subject = !name.empty() ? name : (job_.is_removal() ? job_.to : job_.from).text();
     std::fflush(stdout);
@@ -51,9 +51,14 @@ void CopyReport::fail(const std::string& name, const std::string& why) {
 }
 
 void CopyReport::warn_not_overwritten(const std::string& name) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     print(stderr, one_line(str_cat("warning: ", job_.to.at(name).text(),
                                    " differs from its source, and was not replaced; use --overwrite")));
+}
+
+bool CopyReport::has_failures() const {
+    const MutexLock lock(mutex_);
+    return counts_.failed != 0;
 }
 
 void CopyReport::print(FILE* stream, const std::string& line) const {
@@ -62,16 +67,18 @@ void CopyReport::print(FILE* stream, const std::string& line) const {
 }
 
 void CopyReport::start_progress(uint64_t files, uint64_t bytes) {
+    const MutexLock lock(mutex_);
     if (job_.has_bucket() && !job_.options.quiet && isatty(STDERR_FILENO) == 1)
         bar_.emplace(str_cat(files, files == 1 ? " object" : " objects"), bytes);
 }
 
 void CopyReport::add_progress(uint64_t bytes) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     if (bar_) bar_->update(done_bytes_ += bytes);
 }
 
 CopyCounts CopyReport::finish() {
+    const MutexLock lock(mutex_);
     const auto& [copied, bytes, unchanged, skipped, removed, failed] = counts_;
     if (!job_.has_bucket() && job_.is_tree && job_.options.summarizes && !job_.options.quiet) {
         print(stdout, str_cat(job_.options.dry_run ? "dry run: " : "", copied, " copied (", format_bytes(bytes), "), ",

@@ -1,10 +1,9 @@
 // Prints and counts what a job does: in the format of the AWS CLI if a bucket is involved. Thread safe.
 #pragma once
 
-#include <mutex>
-
 #include "apps/copy/job.h"
 #include "apps/terminal/progress_bar.h"
+#include "runtime/thread_mutex.h"
 
 namespace sandstore {
 
@@ -20,20 +19,20 @@ class CopyReport {
     void add(Event event, const std::string& name, uint64_t bytes = 0);
     void fail(const std::string& name, const std::string& why);
     void warn_not_overwritten(const std::string& name);
-    bool has_failures() const { return counts_.failed != 0; }  // Only while no other thread reports.
+    bool has_failures() const;
 
     void start_progress(uint64_t files, uint64_t bytes);
     void add_progress(uint64_t bytes);
     CopyCounts finish();  // Prints the totals, or throws as run_job() describes.
 
  private:
-    void print(FILE* stream, const std::string& line) const;
+    void print(FILE* stream, const std::string& line) const REQUIRES(mutex_);
 
     const CopyJob job_;  // With the addresses that the user gave.
-    std::mutex mutex_;
-    CopyCounts counts_;
-    std::optional<ProgressBar> bar_;
-    uint64_t done_bytes_ = 0;
+    mutable ThreadMutex mutex_;
+    CopyCounts counts_ GUARDED_BY(mutex_);
+    std::optional<ProgressBar> bar_ GUARDED_BY(mutex_);
+    uint64_t done_bytes_ GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace sandstore

@@ -1,10 +1,9 @@
 // The files of the cluster at --servers, as an end of the copy engine.
 #pragma once
 
-#include <mutex>
-
 #include "apps/copy/copier.h"
 #include "client/client.h"
+#include "runtime/thread_mutex.h"
 
 namespace sandstore {
 
@@ -14,9 +13,9 @@ class ClusterTree final : public SharedTree {
     // trash for `trash_us`.
     explicit ClusterTree(Client* client = nullptr, uint64_t trash_us = 0) : client_(client), trash_us_(trash_us) {}
 
-    // Threads take turns with the client, by holding lock().
+    // Threads take turns with the client, by holding client_mutex().
     Client& client();
-    std::unique_lock<std::mutex> lock() { return std::unique_lock(mutex_); }
+    ThreadMutex& client_mutex() { return mutex_; }
     // Finds a directory that a mount or a bucket serves. `is_it` tells it from one of another cluster with this inode.
     StorageLocation locate_inode(uint64_t inode, const std::function<bool(const pb::Attributes&)>& is_it);
 
@@ -46,7 +45,7 @@ class ClusterTree final : public SharedTree {
     std::optional<Client> own_client_;
     Client* client_;
     const uint64_t trash_us_;
-    std::mutex mutex_;
+    ThreadMutex mutex_;  // Guards no field: it serializes the calls of the client.
     std::unique_ptr<Copier> copier_;
     bool is_unreachable_ = false;  // So that locate_inode() waits for a timeout only once.
 };

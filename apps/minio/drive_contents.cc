@@ -4,7 +4,6 @@
 #include <unistd.h>
 
 #include <cerrno>
-#include <mutex>
 #include <stdexcept>
 #include <system_error>
 
@@ -20,6 +19,7 @@
 #include "runtime/private_files.h"
 #include "runtime/text.h"
 #include "runtime/text/escape_utf8.h"
+#include "runtime/thread_mutex.h"
 
 namespace sandstore {
 namespace {
@@ -28,7 +28,7 @@ constexpr size_t kDriveFileBytesMax = 1 << 20;
 constexpr std::string_view kDriveKeysPurpose = "keys on a drive";
 
 // The node's start, a key rotation and the supervisor's updates each write on a thread of their own.
-std::mutex drive_files_mutex;
+ThreadMutex drive_files_mutex;  // Guards no field, but the files on the drives.
 
 // A file that cannot be examined must not count as absent.
 bool is_on_drive(const std::string& path) {
@@ -193,7 +193,7 @@ void mark_drive_new(const std::string& directory) {
 
 void claim_drive(const std::string& directory, const DriveLabel& label, const HostKeys& keys, const RootSeal* seal,
                  const std::string& members) {
-    const std::lock_guard lock(drive_files_mutex);
+    const MutexLock lock(drive_files_mutex);
     const ServerDirectory drive(directory);
     const DriveContents found = inspect_drive(drive, seal);
     const bool is_adopted = found.is_single && label.number == 1 && found.keys.cluster_key == keys.cluster_key;
@@ -211,7 +211,7 @@ void claim_drive(const std::string& directory, const DriveLabel& label, const Ho
 }
 
 void relabel_drive(const std::string& directory, const DriveLabel& label) {
-    const std::lock_guard lock(drive_files_mutex);
+    const MutexLock lock(drive_files_mutex);
     const ServerDirectory drive(directory);
     check_same_drive(directory, label_on_drive(drive), label);
     update_on_drive(drive.label_path, json_line(label.to_json()) + "\n");
@@ -220,7 +220,7 @@ void relabel_drive(const std::string& directory, const DriveLabel& label) {
 }
 
 void store_drive_keys(const std::string& directory, const HostKeys& keys, const RootSeal* seal) {
-    const std::lock_guard lock(drive_files_mutex);
+    const MutexLock lock(drive_files_mutex);
     write_drive_keys(ServerDirectory(directory), keys, seal);
 }
 

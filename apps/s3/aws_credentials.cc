@@ -128,7 +128,7 @@ std::shared_ptr<AwsCredentials> AwsCredentials::find(const std::string& region, 
 }
 
 AwsKeys AwsCredentials::current() {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     const uint64_t now_us = SystemClock().wall_us();
     if (now_us < renew_at_us_) return keys_;
     try {
@@ -145,7 +145,7 @@ AwsKeys AwsCredentials::current() {
 }
 
 void AwsCredentials::discard(const AwsKeys& refused) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     if (keys_ != refused) return;
     keys_ = {};
     renew_at_us_ = 0;

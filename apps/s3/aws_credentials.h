@@ -5,8 +5,9 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <string>
+
+#include "runtime/thread_mutex.h"
 
 namespace sandstore::s3 {
 
@@ -35,9 +36,9 @@ class AwsCredentials {
 
  private:
     const std::function<AwsKeys()> fetch_;
-    std::mutex mutex_;
-    AwsKeys keys_;
-    uint64_t renew_at_us_ = 0;
+    ThreadMutex mutex_;
+    AwsKeys keys_ GUARDED_BY(mutex_);
+    uint64_t renew_at_us_ GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace sandstore::s3

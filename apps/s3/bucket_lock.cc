@@ -118,12 +118,12 @@ bool BucketLock::is_fresh() const {
 
 void BucketLock::check() {
     if (is_fresh()) return;
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     while (!is_fresh()) acquire();
 }
 
 void BucketLock::keep_renewing(const std::stop_token& stop) {
-    std::unique_lock lock(mutex_);
+    MutexLock lock(mutex_);
     std::condition_variable_any stopped;
     const auto require_fresh = [&] {
         if (!is_fresh() || stop.stop_requested()) throw std::runtime_error("the lock is not renewed");

@@ -7,11 +7,10 @@
 // So a holder that could not renew for long, as in an outage, still has the lock if and only if its object is there.
 #pragma once
 
-#include <condition_variable>
-#include <mutex>
 #include <thread>
 
 #include "apps/s3/place.h"
+#include "runtime/thread_mutex.h"
 
 namespace sandstore::s3 {
 
@@ -26,14 +25,14 @@ class BucketLock {
 
  private:
     bool is_fresh() const;
-    void acquire();
-    void check_others(const std::string& own_name) const;
+    void acquire() REQUIRES(mutex_);
+    void check_others(const std::string& own_name) const REQUIRES(mutex_);
     void keep_renewing(const std::stop_token& stop);
     void release(const std::string& name) const;
 
     const Place folder_;
-    std::mutex mutex_;  // Held while the object is written.
-    std::string name_;
+    ThreadMutex mutex_;  // Held while the object is written.
+    std::string name_ GUARDED_BY(mutex_);
     std::atomic<uint64_t> trusted_until_s_ = 0;
     std::jthread renewer_;
 };

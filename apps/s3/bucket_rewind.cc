@@ -4,7 +4,6 @@
 #include <chrono>
 #include <cstdio>
 #include <exception>
-#include <mutex>
 #include <optional>
 #include <stdexcept>
 #include <thread>
@@ -20,6 +19,7 @@
 #include "runtime/event_runtime.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
+#include "runtime/thread_mutex.h"
 #include "services/s3/protocol/words.h"
 
 namespace sandstore::s3 {
@@ -80,6 +80,7 @@ class BucketRewind {
                 str_cat(why.what(), ". To continue, run the command again with --to=", rewind_time_text(to_us_)));
         }
         print_summary();
+        const MutexLock lock(mutex_);
         if (counts_.skipped + counts_.failed != 0)
             throw std::runtime_error(
                 str_cat(counts_.skipped + counts_.failed, " keys are not as they were at ", rewind_time_text(to_us_)));
@@ -123,10 +124,7 @@ class BucketRewind {
         for (VersionListing listing(scope_, to_us_); !listing.is_done(); throw_if_interrupted()) {
             std::vector<KeyHistory> histories = listing.next();
             listed_at_us_ = listing.listed_at_us();
-            counts_.unchanged += std::erase_if(histories, [this](const KeyHistory& history) {
-                counts_.in_same_second += history.has_later_in_same_second();
-                return step_for(history) == RewindStep::kNone;
-            });
+            drop_unchanged(&histories);
             if (histories.empty()) continue;
             if (!options_.dry_run) versioning_ = BucketVersioning::demand(scope_);
             const size_t part_threads = std::max<size_t>(options_.threads / histories.size(), 1);
@@ -150,7 +148,7 @@ class BucketRewind {
             const auto* refused = dynamic_cast<const Refused*>(&why);
             if (is_interrupted() || (refused && refused->code == 0) || dynamic_cast<const VersioningEnded*>(&why))
                 throw;
-            const std::lock_guard lock(mutex_);
+            const MutexLock lock(mutex_);
             ++counts_.failed;
             print_rewind_notice(str_cat("cannot rewind ", address_of(history), ": ", why.what()));
         }
@@ -175,15 +173,23 @@ class BucketRewind {
         outcome == KeyOutcome::kWrittenMeanwhile ? skip(history, kWrittenMeanwhile) : count(history, outcome);
     }
 
+    void drop_unchanged(std::vector<KeyHistory>* histories) {
+        const MutexLock lock(mutex_);
+        counts_.unchanged += std::erase_if(*histories, [this](const KeyHistory& history) REQUIRES(mutex_) {
+            counts_.in_same_second += history.has_later_in_same_second();
+            return step_for(history) == RewindStep::kNone;
+        });
+    }
+
     void skip(const KeyHistory& history, std::string_view why, bool lacks_history = false) {
-        const std::lock_guard lock(mutex_);
+        const MutexLock lock(mutex_);
         ++counts_.skipped;
         counts_.without_history += lacks_history;
         print_rewind_notice(str_cat("skipping ", address_of(history), ": ", why));
     }
 
     void count(const KeyHistory& history, KeyOutcome outcome) {
-        const std::lock_guard lock(mutex_);
+        const MutexLock lock(mutex_);
         if (outcome == KeyOutcome::kUnchanged) return static_cast<void>(++counts_.unchanged);
         const bool is_deleted = outcome == KeyOutcome::kDeleted;
         ++(is_deleted ? counts_.deleted : counts_.restored);
@@ -201,6 +207,7 @@ class BucketRewind {
     }
 
     void print_summary() const {
+        const MutexLock lock(mutex_);
         if (!options_.quiet) {
             const char* tense = options_.dry_run ? " would be " : " ";
             std::puts(str_cat(counts_.restored, " objects (", format_bytes(counts_.restored_bytes), ")", tense,
@@ -237,8 +244,8 @@ class BucketRewind {
     const uint64_t to_us_;
     const VersionExpiry expiry_;
     uint64_t listed_at_us_ = 0;  // Of the page in progress.
-    std::mutex mutex_;           // Guards counts_ while the keys of a page are in progress.
-    RewindCounts counts_;
+    mutable ThreadMutex mutex_;
+    RewindCounts counts_ GUARDED_BY(mutex_);
 };
 
 }  // namespace

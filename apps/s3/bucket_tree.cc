@@ -2,6 +2,7 @@
 
 #include "apps/s3/transfer.h"
 #include "apps/s3/verify.h"
+#include "runtime/thread_mutex.h"
 #include "services/objects/errors.h"
 #include "services/s3/protocol/attributes.h"
 #include "services/s3/protocol/directory_headers.h"
@@ -59,7 +60,7 @@ class BucketTree final : public Tree, Copier {
     TreeEntry describe(const std::string& path) override try {
         Fields headers;
         TreeEntry entry = place(path).look(&headers);
-        const std::lock_guard lock(mutex_);
+        const MutexLock lock(mutex_);
         if (entry.inode != 0) directories_[place(path).bucket] = headers[kDirectoryHeader];
         return entry;
     } catch (const Refused& refused) {
@@ -85,7 +86,7 @@ class BucketTree final : public Tree, Copier {
     StorageLocation locate(const std::string& directory, bool asks_cluster) override {
         const Place top = place(directory);
         const std::optional<std::string> served = served_directory(top);
-        if (!served) return {top.bucket, endpoint_.url(), top.path, false, !directories_.contains(top.bucket)};
+        if (!served) return {top.bucket, endpoint_.url(), top.path, false, !is_type_known(top.bucket)};
         StorageLocation where{StorageLocation::kFiles};
         std::string_view birth_us = *served;
         if (const auto inode = whole_number(take_until(&birth_us, "-")); inode && asks_cluster)
@@ -179,9 +180,14 @@ class BucketTree final : public Tree, Copier {
         return {nullptr, "", end.path, end.tree};
     }
 
+    bool is_type_known(const std::string& bucket) {
+        const MutexLock lock(mutex_);
+        return directories_.contains(bucket);
+    }
+
     // Returns kDirectoryHeader, which release 0.4 leaves empty, or nothing unless this is a directory bucket.
     std::optional<std::string> served_directory(const Place& prefix) {
-        const std::lock_guard lock(mutex_);
+        const MutexLock lock(mutex_);
         if (const auto known = directories_.find(prefix.bucket); known != directories_.end()) return known->second;
         try {
             Fields headers = bucket_headers(prefix);
@@ -198,8 +204,8 @@ class BucketTree final : public Tree, Copier {
     const std::unique_ptr<Endpoint> owned_;
     Endpoint& endpoint_;
     ClusterTree& cluster_;
-    std::mutex mutex_;
-    std::map<std::string, std::optional<std::string>> directories_;  // By bucket.
+    ThreadMutex mutex_;
+    std::map<std::string, std::optional<std::string>> directories_ GUARDED_BY(mutex_);  // By bucket.
 };
 
 }  // namespace

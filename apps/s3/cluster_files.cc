@@ -46,7 +46,7 @@ Result<pb::Attributes> write_parts(Client& client, const std::string& path, std:
 }  // namespace
 
 std::string read_cluster_file(ClusterTree& cluster, const std::string& path, uint64_t offset, uint64_t length) {
-    const auto turn = cluster.lock();
+    const MutexLock turn(cluster.client_mutex());
     Client& client = cluster.client();
     Payload bytes;
     while (bytes.size() < length) {
@@ -62,7 +62,7 @@ std::string read_cluster_file(ClusterTree& cluster, const std::string& path, uin
 void write_cluster_file(ClusterTree& cluster, const std::string& path, const NextParts& next, uint64_t modified_us,
                         bool replaces) {
     std::vector<std::string> first = next();  // Before the lock, so that small objects are downloaded concurrently.
-    const auto turn = cluster.lock();
+    const MutexLock turn(cluster.client_mutex());
     Client& client = cluster.client();
     const Result<pb::Attributes> old = client.stat(path, false);
     if (old.code() != pb::STATUS_ENOENT) throw_if_failed(path, old.status());

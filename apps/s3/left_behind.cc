@@ -59,13 +59,18 @@ LeftBehind::LeftBehind(Place from, Place to, const Reply& listing)
     : from_(std::move(from)), to_(std::move(to)), is_minio_(is_from_minio(listing)) {}
 
 void LeftBehind::count(const std::string& what, uint64_t number) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     if (number != 0) counts_[what] += number;
+}
+
+std::string LeftBehind::sample_key() {
+    const MutexLock lock(mutex_);
+    return sample_key_;
 }
 
 void LeftBehind::inspect(const FileCopy& file) {
     const Place source = Place::parse(file.from.text(), from_.endpoint);
-    if (const std::lock_guard lock(mutex_); sample_key_.empty()) sample_key_ = source.path;
+    if (const MutexLock lock(mutex_); sample_key_.empty()) sample_key_ = source.path;
     count("objects have the time of their copy as modification time, so lifecycle ages start again");
     if (!file.target.etag.empty() && unquoted(file.source.etag) != unquoted(file.target.etag))
         count("objects have a new ETag, so tools that compare ETags may copy them again");
@@ -144,10 +149,11 @@ void LeftBehind::compare_settings() {
             }
             if (wanted != present) add(subresource);
             // Without the permission, HeadObject omits locks and reports no error.
+            const std::string key = sample_key();
             for (const char* lock : {"retention", "legal-hold"}) {
-                if (subresource != "object-lock" || sample_key_.empty()) break;
+                if (subresource != "object-lock" || key.empty()) break;
                 try {
-                    from_.endpoint->call(from_.bucket, sample_key_, {"GET", {{lock, ""}}});
+                    from_.endpoint->call(from_.bucket, key, {"GET", {{lock, ""}}});
                 } catch (const Refused& refused) {
                     if (refused.code == kAccessDenied.http)
                         notices_.push_back(str_cat("could not check for object lock (", lock, "): ", refused.what()));
@@ -165,6 +171,7 @@ std::vector<std::string> LeftBehind::finish() {
     compare_settings();
     if (is_minio_)
         notices_.emplace_back("MinIO does not list a key p/q while an object p exists; such keys were not sought");
+    const MutexLock lock(mutex_);
     std::vector<std::string> lines;
     lines.reserve(counts_.size() + notices_.size());
     for (const auto& [what, number] : counts_) lines.push_back(str_cat(number, " ", what));

@@ -4,12 +4,12 @@
 
 #include <cstdint>
 #include <map>
-#include <mutex>
 #include <string>
 #include <vector>
 
 #include "apps/copy/copier.h"
 #include "apps/s3/place.h"
+#include "runtime/thread_mutex.h"
 
 namespace sandstore::s3 {
 
@@ -33,14 +33,16 @@ class LeftBehind {
     void count(const std::string& what, uint64_t number = 1);
     template <typename Check>
     void check_bucket(const std::string& what, const Check& check);
+    std::string sample_key();
 
     const Place from_;
     const Place to_;
     bool is_minio_;
-    std::mutex mutex_;
-    std::map<std::string, uint64_t> counts_;  // By the text that follows the number.
+    ThreadMutex mutex_;
+    std::map<std::string, uint64_t> counts_ GUARDED_BY(mutex_);  // By the text that follows the number.
     std::vector<std::string> notices_;
-    std::string sample_key_;  // Any key of the source, on which the permission to read locks is tried.
+    std::string sample_key_
+        GUARDED_BY(mutex_);  // Any key of the source, on which the permission to read locks is tried.
 };
 
 }  // namespace sandstore::s3

@@ -467,7 +467,7 @@ class BucketComparison {
 }  // namespace
 
 void Differences::add(const std::string& where, const std::string& what, const LossKinds& kinds) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     if (!kinds.empty() && std::ranges::includes(accepted_, kinds)) {
         ++accepted_count_;
     } else if (++unaccepted_ <= kPrintedDifferencesMax) {
@@ -477,22 +477,22 @@ void Differences::add(const std::string& where, const std::string& what, const L
 }
 
 void Differences::add_compared(uint64_t versions) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     compared_ += versions;
 }
 
 void Differences::add_client_change() {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     ++client_changes_;
 }
 
 uint64_t Differences::unaccepted() const {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     return unaccepted_;
 }
 
 std::string Differences::summary() const {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     std::string text = str_cat("Compared ", compared_, " versions and delete markers: ", unaccepted_, " differences");
     if (unaccepted_ > kPrintedDifferencesMax) str_append(&text, ", of which ", kPrintedDifferencesMax, " are shown");
     if (accepted_count_ != 0) str_append(&text, ", and ", accepted_count_, " accepted ones");

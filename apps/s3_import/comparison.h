@@ -5,7 +5,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <mutex>
 #include <string>
 #include <utility>
 #include <vector>
@@ -13,6 +12,7 @@
 #include "apps/s3/endpoint.h"
 #include "apps/s3_import/losses.h"
 #include "apps/s3_import/settings_plan.h"
+#include "runtime/thread_mutex.h"
 
 namespace sandstore::s3_import {
 
@@ -31,11 +31,11 @@ class Differences {
 
  private:
     const LossKinds accepted_;
-    mutable std::mutex mutex_;
-    uint64_t compared_ = 0;
-    uint64_t unaccepted_ = 0;
-    uint64_t accepted_count_ = 0;
-    uint64_t client_changes_ = 0;
+    mutable ThreadMutex mutex_;
+    uint64_t compared_ GUARDED_BY(mutex_) = 0;
+    uint64_t unaccepted_ GUARDED_BY(mutex_) = 0;
+    uint64_t accepted_count_ GUARDED_BY(mutex_) = 0;
+    uint64_t client_changes_ GUARDED_BY(mutex_) = 0;
 };
 
 struct ComparisonTerms {

@@ -28,7 +28,7 @@ bool is_copied_as(const Version& found, const Version& copy) {
 }  // namespace
 
 void HistoryCopier::count(uint64_t HistoryCounts::*counter, const std::string& example, uint64_t bytes) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     ++(counts_.*counter);
     counts_.copied_bytes += bytes;
     if (counts_.example.empty() || counter == &HistoryCounts::unsettled) counts_.example = example;
@@ -36,12 +36,12 @@ void HistoryCopier::count(uint64_t HistoryCounts::*counter, const std::string& e
 
 void HistoryCopier::compare_etags(const Version& wanted, const std::string& etag) {
     if (wanted.etag == etag) return;
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     ++counts_.changed_etags;
 }
 
 HistoryCounts HistoryCopier::counts() const {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     return counts_;
 }
 

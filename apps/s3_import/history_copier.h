@@ -6,10 +6,10 @@
 #pragma once
 
 #include <cstdint>
-#include <mutex>
 #include <string>
 
 #include "apps/s3_import/version_transfer.h"
+#include "runtime/thread_mutex.h"
 
 namespace sandstore::s3_import {
 
@@ -46,8 +46,8 @@ class HistoryCopier {
 
     const SourceBucket& source_;
     const TargetBucket& target_;
-    mutable std::mutex mutex_;
-    HistoryCounts counts_;
+    mutable ThreadMutex mutex_;
+    HistoryCounts counts_ GUARDED_BY(mutex_);
 };
 
 }  // namespace sandstore::s3_import

@@ -3,7 +3,6 @@
 #include <chrono>
 #include <cstdio>
 #include <functional>
-#include <mutex>
 #include <stdexcept>
 #include <string>
 #include <string_view>
@@ -14,6 +13,7 @@
 #include "apps/terminal/units.h"
 #include "runtime/check.h"
 #include "runtime/text.h"
+#include "runtime/thread_mutex.h"
 #include "services/objects/bucket_import.h"
 #include "services/objects/errors.h"
 
@@ -32,14 +32,14 @@ class PassProgress {
     explicit PassProgress(std::string bucket) : bucket_(std::move(bucket)) {}
 
     void note_listed() {
-        const std::lock_guard lock(mutex_);
+        const MutexLock lock(mutex_);
         ++listed_;
         if (is_due())
             std::fprintf(stderr, "%s\n", str_cat(bucket_, ": listed ", listed_, " keys on both sides").c_str());
     }
 
     void note_done(const Survey& all, uint64_t keys, uint64_t bytes) {
-        const std::lock_guard lock(mutex_);
+        const MutexLock lock(mutex_);
         keys_ += keys;
         bytes_ += bytes;
         if (!is_due()) return;
@@ -49,18 +49,18 @@ class PassProgress {
     }
 
  private:
-    bool is_due() {
+    bool is_due() REQUIRES(mutex_) {
         if (PassClock::now() < printed_at_ + kProgressInterval) return false;
         printed_at_ = PassClock::now();
         return true;
     }
 
     const std::string bucket_;
-    std::mutex mutex_;
-    PassClock::time_point printed_at_ = PassClock::now();
-    uint64_t listed_ = 0;
-    uint64_t keys_ = 0;
-    uint64_t bytes_ = 0;
+    ThreadMutex mutex_;
+    PassClock::time_point printed_at_ GUARDED_BY(mutex_) = PassClock::now();
+    uint64_t listed_ GUARDED_BY(mutex_) = 0;
+    uint64_t keys_ GUARDED_BY(mutex_) = 0;
+    uint64_t bytes_ GUARDED_BY(mutex_) = 0;
 };
 
 // The entry carries the history, so that no key is listed twice.

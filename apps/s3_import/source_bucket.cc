@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <mutex>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -104,7 +103,7 @@ SourceBucket::SourceBucket(s3::Place bucket, const ServerListing& server)
 void SourceBucket::set_features(bool has_versions, bool has_locks) {
     has_versions_ = has_versions;
     has_locks_ = has_locks;
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     unimplemented_.clear();
 }
 
@@ -122,13 +121,13 @@ s3::Reply SourceBucket::read(const std::string& key, const std::string& id, s3::
 
 // Returns an element without children if the version has none of this, or the server lacks the feature.
 s3::Element SourceBucket::read_subresource(const std::string& key, const std::string& id, const char* name) const {
-    if (const std::lock_guard lock(mutex_); unimplemented_.contains(name)) return {};
+    if (const MutexLock lock(mutex_); unimplemented_.contains(name)) return {};
     try {
         return read(key, id, {"GET", {{name, ""}}}).xml("");
     } catch (const s3::Refused& refused) {
         // A server with versions may lack the feature only for some of them.
         if (refused.code == s3::kNotImplemented.http && !has_versions_) {
-            const std::lock_guard lock(mutex_);
+            const MutexLock lock(mutex_);
             unimplemented_.insert(name);
         }
         if (refused.code == s3::kNotImplemented.http || refused.code == s3::kNoSuchKey.http ||

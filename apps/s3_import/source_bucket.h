@@ -4,7 +4,6 @@
 #include <cstddef>
 #include <functional>
 #include <map>
-#include <mutex>
 #include <optional>
 #include <set>
 #include <stdexcept>
@@ -13,6 +12,7 @@
 
 #include "apps/s3/place.h"
 #include "apps/s3_import/history.h"
+#include "runtime/thread_mutex.h"
 
 namespace sandstore::s3_import {
 
@@ -66,9 +66,8 @@ class SourceBucket {
     const bool is_minio_;
     bool has_versions_ = false;
     bool has_locks_ = false;
-    mutable std::mutex mutex_;
-    mutable std::set<std::string>
-        unimplemented_;  // Subresources of objects, since set_features(). Guarded by `mutex_`.
+    mutable ThreadMutex mutex_;
+    mutable std::set<std::string> unimplemented_ GUARDED_BY(mutex_);  // Subresources of objects, since set_features().
 };
 
 Encryption encryption_in(const Fields& headers);

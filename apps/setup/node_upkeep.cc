@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <future>
-#include <mutex>
 
 #include "actors/cluster/identity.h"
 #include "actors/cluster/member_record.h"
@@ -25,6 +24,7 @@
 #include "runtime/members.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
+#include "runtime/thread_mutex.h"
 #include "services/crypto/node_certificate.h"
 
 DEFINE_string(tls_ca_key_file, "",
@@ -76,7 +76,7 @@ class NodeUpkeep {
 
     Outcome renew_certificate() const {
         if (FLAGS_tls_ca_key_file.empty()) return {};
-        const std::lock_guard lock(renewal_mutex_);
+        const MutexLock lock(renewal_mutex_);
         std::string error;
         try {
             // The nodes of a host share one certificate.
@@ -174,7 +174,8 @@ class NodeUpkeep {
     std::string recorded_;
     std::string logged_problem_;
     LoopTimer timer_;
-    mutable std::mutex renewal_mutex_;  // A key rotation renews the certificate too, on a thread of its own.
+    // Guards no field, but the certificate's files: a key rotation renews them too, on a thread of its own.
+    mutable ThreadMutex renewal_mutex_;
     std::shared_ptr<void> rotation_;
     std::future<Outcome> recording_;
     std::future<Outcome> renewal_;  // Its thread reads the constants above, and its destructor waits for that thread.

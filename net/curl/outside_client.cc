@@ -19,7 +19,7 @@ struct OutsideClient::Job {
 };
 
 OutsideClient::OutsideClient(event_base* loop, size_t threads_max)
-    : threads_max_(threads_max), wake_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
+    : TaskOwner("OutsideClient"), threads_max_(threads_max), wake_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
     SANDSTORE_CHECK(wake_.open(), "cannot create an eventfd: errno ", errno);
     const auto on_wake = [](evutil_socket_t, short, void* self) { static_cast<OutsideClient*>(self)->complete_jobs(); };
     wake_event_ = event_new(loop, wake_.number(), EV_READ | EV_PERSIST, on_wake, this);
@@ -28,7 +28,7 @@ OutsideClient::OutsideClient(event_base* loop, size_t threads_max)
 
 OutsideClient::~OutsideClient() {
     {
-        const std::lock_guard lock(mutex_);
+        const MutexLock lock(mutex_);
         is_stopping_ = true;
     }
     submitted_.notify_all();
@@ -45,7 +45,7 @@ Task<ServiceResponse> OutsideClient::send(OutsideCall call) {
     if (threads_.size() < std::min(unfinished_ + 1, threads_max_)) threads_.emplace_back(&OutsideClient::serve, this);
     ++unfinished_;
     {
-        const std::lock_guard lock(mutex_);
+        const MutexLock lock(mutex_);
         waiting_.push_back(job);
     }
     submitted_.notify_one();
@@ -72,8 +72,8 @@ void OutsideClient::serve() {
     sigset_t signals;
     sigfillset(&signals);
     pthread_sigmask(SIG_BLOCK, &signals, nullptr);
-    for (std::unique_lock lock(mutex_);;) {
-        submitted_.wait(lock, [this] { return is_stopping_ || !waiting_.empty(); });
+    for (MutexLock lock(mutex_);;) {
+        submitted_.wait(lock, [this]() REQUIRES(mutex_) { return is_stopping_ || !waiting_.empty(); });
         if (is_stopping_) return;
         std::shared_ptr<Job> job = std::move(waiting_.front());
         waiting_.pop_front();
@@ -88,7 +88,7 @@ void OutsideClient::serve() {
 void OutsideClient::complete_jobs() {
     eventfd_t ignored = 0;
     eventfd_read(wake_.number(), &ignored);
-    std::unique_lock lock(mutex_);
+    MutexLock lock(mutex_);
     const std::vector<std::shared_ptr<Job>> jobs = std::exchange(finished_, {});
     lock.unlock();
     unfinished_ -= jobs.size();

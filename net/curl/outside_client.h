@@ -2,15 +2,15 @@
 // cluster::World::send.
 #pragma once
 
-#include <condition_variable>
 #include <deque>
-#include <mutex>
 #include <thread>
 #include <vector>
 
 #include "net/curl/outside_call.h"
 #include "runtime/disk/disk_files.h"
 #include "runtime/task.h"
+#include "runtime/task_owner.h"
+#include "runtime/thread_mutex.h"
 
 struct event;
 struct event_base;
@@ -18,7 +18,7 @@ struct event_base;
 namespace sandstore {
 
 // Threads start as they are needed. The loop must outlive this, and this its tasks.
-class OutsideClient {
+class OutsideClient : public TaskOwner {
  public:
     explicit OutsideClient(event_base* loop, size_t threads_max = 256);  // Further calls wait for a thread.
     OutsideClient(const OutsideClient&) = delete;
@@ -40,11 +40,11 @@ class OutsideClient {
     std::vector<std::thread> threads_;
     size_t unfinished_ = 0;
 
-    std::mutex mutex_;  // For all below.
-    std::condition_variable submitted_;
-    std::deque<std::shared_ptr<Job>> waiting_;
-    std::vector<std::shared_ptr<Job>> finished_;
-    bool is_stopping_ = false;
+    ThreadMutex mutex_;
+    ThreadCondition submitted_;
+    std::deque<std::shared_ptr<Job>> waiting_ GUARDED_BY(mutex_);
+    std::vector<std::shared_ptr<Job>> finished_ GUARDED_BY(mutex_);
+    bool is_stopping_ GUARDED_BY(mutex_) = false;
 };
 
 }  // namespace sandstore

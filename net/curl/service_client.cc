@@ -17,6 +17,7 @@
 #include "net/user_agent.h"
 #include "runtime/input_text.h"
 #include "runtime/text.h"
+#include "runtime/thread_mutex.h"
 
 namespace sandstore {
 namespace {
@@ -279,7 +280,7 @@ class ServiceClient::Pauses {
  public:
     // Returns the refusal with the time that is left, or nothing if the request may be sent.
     std::optional<ServiceResponse> refusal_of(const ServiceRequest& request) {
-        const std::lock_guard lock(mutex_);
+        const MutexLock lock(mutex_);
         const auto found = pauses_.empty() ? pauses_.end() : pauses_.find(key_of(request));
         if (found == pauses_.end()) return std::nullopt;
         const std::chrono::duration<double> left = found->second.until - Clock::now();
@@ -296,7 +297,7 @@ class ServiceClient::Pauses {
         const uint64_t pause_us = classify_response(response).retry_after_us;
         if (pause_us == 0) return;
         const Clock::time_point now = Clock::now();
-        const std::lock_guard lock(mutex_);
+        const MutexLock lock(mutex_);
         std::erase_if(pauses_, [now](const auto& entry) { return entry.second.until <= now; });
         if (pauses_.size() == kRememberedPausesMax) return;
         Pause& pause = pauses_[key_of(request)];
@@ -317,8 +318,8 @@ class ServiceClient::Pauses {
         return {request.url, credential == request.headers.end() ? 0 : std::hash<std::string>()(credential->second)};
     }
 
-    std::mutex mutex_;
-    std::map<Key, Pause> pauses_;
+    ThreadMutex mutex_;
+    std::map<Key, Pause> pauses_ GUARDED_BY(mutex_);
 };
 
 ServiceClient::ServiceClient(const std::string& ca_file) : pauses_(std::make_shared<Pauses>()) {
@@ -360,7 +361,7 @@ ServiceResponse ServiceClient::send_once(const ServiceRequest& request) {
         return attempt(request, false);
     if (ca_text_.empty() && system_ca_directory().empty()) return attempt(request, true);
     const std::string origin = request.url.substr(0, request.url.find_first_of("/?", request.url.find("//") + 2));
-    std::unique_lock lock(mutex_);
+    MutexLock lock(mutex_);
     const auto known = uses_bundle_.find(origin);
     const bool uses_bundle =
         known == uses_bundle_.end() ? ca_text_.empty() && std::getenv("SSL_CERT_FILE") != nullptr : known->second;
@@ -376,7 +377,7 @@ ServiceResponse ServiceClient::send_once(const ServiceRequest& request) {
 }
 
 ServiceResponse ServiceClient::attempt(const ServiceRequest& request, bool uses_bundle) {
-    std::unique_lock lock(mutex_);
+    MutexLock lock(mutex_);
     if (idle_.empty()) idle_.push_back(std::make_unique<Session>());
     std::unique_ptr<Session> session = std::move(idle_.back());
     idle_.pop_back();

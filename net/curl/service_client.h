@@ -10,10 +10,11 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <string_view>
 #include <vector>
+
+#include "runtime/thread_mutex.h"
 
 namespace sandstore {
 
@@ -78,9 +79,11 @@ class ServiceClient {
     std::string proxy_ca_text_;  // The same, followed by the system's bundle.
     std::shared_ptr<Pauses> pauses_;
 
-    std::mutex mutex_;                            // For all below.
-    std::map<std::string, bool> uses_bundle_;     // By origin, where the first choice of CAs was wrong.
-    std::vector<std::unique_ptr<Session>> idle_;  // At most one for each thread that has sent concurrently.
+    ThreadMutex mutex_;
+    // By origin, where the first choice of CAs was wrong.
+    std::map<std::string, bool> uses_bundle_ GUARDED_BY(mutex_);
+    // At most one for each thread that has sent concurrently.
+    std::vector<std::unique_ptr<Session>> idle_ GUARDED_BY(mutex_);
 };
 
 }  // namespace sandstore

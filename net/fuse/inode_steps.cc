@@ -111,7 +111,7 @@ InodeSteps::InodeSteps(event_base* base, fuse_session* session, std::string dire
 
 InodeSteps::~InodeSteps() {
     {
-        const std::lock_guard lock(mutex_);
+        const MutexLock lock(mutex_);
         is_ending_ = true;
     }
     for (Pool& pool : pools_) {
@@ -125,13 +125,16 @@ InodeSteps::~InodeSteps() {
 void InodeSteps::run(pb::InodeStep step, Done done) {
     if (is_stopped_) return done(unreachable_reply());
     const pb::InodeStep::Kind kind = step.kind();
+    MutexLock lock(mutex_);
     Pool& pool = pools_.at(kind);
     if (pool.threads.empty()) add_thread(kind);
-    if (pool.threads.empty()) return done(unreachable_reply());  // The process is at its limit of threads.
+    if (pool.threads.empty()) {  // The process is at its limit of threads.
+        lock.unlock();
+        return done(unreachable_reply());
+    }
     ++unfinished_;
     if (step.ends_at_locked_page() && evtimer_pending(poll_.get(), nullptr) == 0)
         evtimer_add(poll_.get(), &kDropPollInterval);
-    const std::lock_guard lock(mutex_);
     pool.jobs.push_back({std::move(step), std::move(done), {}});
     if (pool.threads.size() < std::min(pool.busy + pool.jobs.size(), kThreadsPerKindMax)) add_thread(kind);
     pool.has_jobs.notify_one();
@@ -158,7 +161,7 @@ void InodeSteps::stop(std::function<void()> done) {
 
 bool InodeSteps::has_thread(pid_t thread) {
     if (unfinished_ == 0) return false;
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     return thread_ids_.contains(thread);
 }
 
@@ -168,7 +171,7 @@ void InodeSteps::on_completed(int descriptor, short /*events*/, void* self) {
     eventfd_read(descriptor, &count);
     std::vector<Job> finished;
     {
-        const std::lock_guard lock(steps.mutex_);
+        const MutexLock lock(steps.mutex_);
         finished.swap(steps.finished_);
     }
     steps.unfinished_ -= finished.size();
@@ -184,7 +187,7 @@ void InodeSteps::on_poll(int /*descriptor*/, short /*events*/, void* self) {
     InodeSteps& steps = *static_cast<InodeSteps*>(self);
     std::vector<Done> ended;
     {
-        const std::lock_guard lock(steps.mutex_);
+        const MutexLock lock(steps.mutex_);
         std::erase_if(steps.impatient_, [&ended](const auto& running) {
             Job& job = *running.first;
             const std::optional<bool> blocked = is_blocked(running.second);
@@ -203,11 +206,11 @@ void InodeSteps::work(pb::InodeStep::Kind kind) {
     std::call_once(has_device_, [this] { device_ = device_of(cached_facts(AT_FDCWD, directory_)); });
     std::error_code no_proc;  // Its thread ids may be those of another PID namespace.
     const std::string name_in_proc = std::filesystem::read_symlink("/proc/thread-self", no_proc);
+    MutexLock lock(mutex_);
     Pool& pool = pools_.at(kind);
-    std::unique_lock lock(mutex_);
     thread_ids_.insert(gettid());
     while (true) {
-        pool.has_jobs.wait(lock, [&] { return is_ending_ || !pool.jobs.empty(); });
+        pool.has_jobs.wait(lock, [&]() REQUIRES(mutex_) { return is_ending_ || !pool.jobs.empty(); });
         if (is_ending_) return;
         Job job = std::move(pool.jobs.front());
         pool.jobs.pop_front();

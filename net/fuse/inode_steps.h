@@ -5,10 +5,8 @@
 #include <sys/types.h>
 
 #include <array>
-#include <condition_variable>
 #include <deque>
 #include <functional>
-#include <mutex>
 #include <set>
 #include <string>
 #include <thread>
@@ -17,6 +15,7 @@
 #include <map>
 #include "messages/mount.pb.h"
 #include "net/event_handle.h"
+#include "runtime/thread_mutex.h"
 
 struct fuse_session;
 
@@ -49,14 +48,14 @@ class InodeSteps {
     };
     struct Pool {
         std::deque<Job> jobs;
-        std::condition_variable has_jobs;
+        ThreadCondition has_jobs;
         std::vector<std::thread> threads;
         size_t busy = 0;
     };
 
     static void on_completed(int descriptor, short events, void* self);
     static void on_poll(int descriptor, short events, void* self);
-    void add_thread(pb::InodeStep::Kind kind);
+    void add_thread(pb::InodeStep::Kind kind) REQUIRES(mutex_);
     void work(pb::InodeStep::Kind kind);
     pb::KernelReply carry_out(const pb::InodeStep& step) const;
     int open_inode(const pb::InodeStep& step) const;
@@ -73,12 +72,13 @@ class InodeSteps {
     bool is_stopped_ = false;
     std::function<void()> on_idle_;
 
-    std::mutex mutex_;
-    std::array<Pool, pb::InodeStep::Kind_ARRAYSIZE> pools_;
-    std::vector<Job> finished_;
-    std::set<pid_t> thread_ids_;
-    std::map<Job*, std::string> impatient_;  // Running drops that end at a locked page, with their threads in /proc.
-    bool is_ending_ = false;
+    ThreadMutex mutex_;
+    std::array<Pool, pb::InodeStep::Kind_ARRAYSIZE> pools_ GUARDED_BY(mutex_);
+    std::vector<Job> finished_ GUARDED_BY(mutex_);
+    std::set<pid_t> thread_ids_ GUARDED_BY(mutex_);
+    // Running drops that end at a locked page, with their threads in /proc.
+    std::map<Job*, std::string> impatient_ GUARDED_BY(mutex_);
+    bool is_ending_ GUARDED_BY(mutex_) = false;
 };
 
 }  // namespace sandstore

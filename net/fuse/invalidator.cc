@@ -30,7 +30,7 @@ Invalidator::Invalidator(event_base* base, fuse_session* session, std::string di
 Invalidator::~Invalidator() {
     skip_all();
     {
-        const std::lock_guard lock(mutex_);
+        const MutexLock lock(mutex_);
         is_ending_ = true;
     }
     has_requests_.notify_one();
@@ -42,7 +42,7 @@ Invalidator::~Invalidator() {
 void Invalidator::run(pb::ForgetCached request, std::function<void()> done) {
     callbacks_.push_back(std::move(done));
     {
-        const std::lock_guard lock(mutex_);
+        const MutexLock lock(mutex_);
         requests_.push_back(std::move(request));
     }
     has_requests_.notify_one();
@@ -60,9 +60,9 @@ void Invalidator::on_completed(int descriptor, short /*events*/, void* self) {
 }
 
 void Invalidator::work() {
-    std::unique_lock lock(mutex_);
+    MutexLock lock(mutex_);
     while (true) {
-        has_requests_.wait(lock, [this] { return is_ending_ || !requests_.empty(); });
+        has_requests_.wait(lock, [this]() REQUIRES(mutex_) { return is_ending_ || !requests_.empty(); });
         if (is_ending_) return;
         const pb::ForgetCached request = std::move(requests_.front());
         requests_.pop_front();

@@ -3,16 +3,15 @@
 #pragma once
 
 #include <atomic>
-#include <condition_variable>
 #include <cstdint>
 #include <deque>
 #include <functional>
-#include <mutex>
 #include <string>
 #include <thread>
 
 #include "messages/mount.pb.h"
 #include "net/event_handle.h"
+#include "runtime/thread_mutex.h"
 
 struct fuse_session;
 
@@ -47,10 +46,10 @@ class Invalidator {
     std::deque<std::function<void()>> callbacks_;  // Used only by the loop.
     std::atomic<bool> is_skipping_ = false;
 
-    std::mutex mutex_;
-    std::condition_variable has_requests_;
-    std::deque<pb::ForgetCached> requests_;
-    bool is_ending_ = false;
+    ThreadMutex mutex_;
+    ThreadCondition has_requests_;
+    std::deque<pb::ForgetCached> requests_ GUARDED_BY(mutex_);
+    bool is_ending_ GUARDED_BY(mutex_) = false;
     std::thread worker_;
 };
 

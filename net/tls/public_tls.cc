@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <filesystem>
 #include <map>
-#include <mutex>
 #include <utility>
 
 #include "net/address.h"
@@ -13,6 +12,7 @@
 #include "net/tls/tls_context.h"
 #include "runtime/check.h"
 #include "runtime/text.h"
+#include "runtime/thread_mutex.h"
 
 namespace sandstore {
 namespace {
@@ -59,7 +59,7 @@ class PublicTls final : public Security {
 
     Files look_at_files() override {
         const std::vector<std::string> places = certificate_directories(options_.directory);
-        const std::lock_guard lock(mutex_);
+        const MutexLock lock(mutex_);
         Files files;
         if (places.empty() || places.size() > kPublicCertificatesMax) {
             files.problem =
@@ -82,7 +82,7 @@ class PublicTls final : public Security {
         std::string problem;
     };
 
-    void reload(const std::vector<std::string>& places, Files* files) {
+    void reload(const std::vector<std::string>& places, Files* files) REQUIRES(mutex_) {
         std::map<std::string, Pair> earlier = std::exchange(pairs_, {});
         std::vector<std::shared_ptr<SSL_CTX>> usable;
         for (const std::string& place : places) {
@@ -101,7 +101,7 @@ class PublicTls final : public Security {
     }
 
     std::unique_ptr<Channel> open_alone(int socket) {
-        const std::lock_guard lock(mutex_);
+        const MutexLock lock(mutex_);
         SslPointer ssl(SSL_new(in_use_.empty() ? without_certificate_.get() : in_use_.front().get()));
         SSL_set_accept_state(ssl.get());
         return std::make_unique<TlsChannel>(socket, std::move(ssl), true);
@@ -109,7 +109,7 @@ class PublicTls final : public Security {
 
     // An exact name goes before a wildcard.
     std::shared_ptr<SSL_CTX> context_for(std::string_view name) {
-        const std::lock_guard lock(mutex_);
+        const MutexLock lock(mutex_);
         for (const unsigned int rule : {X509_CHECK_FLAG_NO_WILDCARDS, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS}) {
             for (const auto& context : in_use_) {
                 X509* certificate = SSL_CTX_get0_certificate(context.get());
@@ -133,9 +133,9 @@ class PublicTls final : public Security {
     }
 
     const PublicTlsOptions options_;
-    std::mutex mutex_;
-    std::map<std::string, Pair> pairs_;             // By directory.
-    std::vector<std::shared_ptr<SSL_CTX>> in_use_;  // Empty only until a first pair is usable.
+    ThreadMutex mutex_;
+    std::map<std::string, Pair> pairs_ GUARDED_BY(mutex_);             // By directory.
+    std::vector<std::shared_ptr<SSL_CTX>> in_use_ GUARDED_BY(mutex_);  // Empty only until a first pair is usable.
     // Its handshakes fail.
     const std::shared_ptr<SSL_CTX> without_certificate_{SSL_CTX_new(TLS_server_method()), SSL_CTX_free};
 };

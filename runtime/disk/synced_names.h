@@ -4,7 +4,8 @@
 
 #include <cstdint>
 #include <functional>
-#include <mutex>
+
+#include "runtime/thread_mutex.h"
 
 namespace sandstore {
 
@@ -24,7 +25,7 @@ class SyncedNames {
 
     // Calls `sync_now` unless the directory is known to be synced. Both return an errno, or 0.
     int sync(const std::function<int()>& sync_now) {
-        std::unique_lock lock(mutex_);
+        MutexLock lock(mutex_);
         if (is_synced_) return 0;
         const uint64_t version = version_;
         lock.unlock();
@@ -37,16 +38,16 @@ class SyncedNames {
 
  private:
     void count_addition(int change) {
-        const std::lock_guard lock(mutex_);
+        const MutexLock lock(mutex_);
         additions_ += change;
         version_++;
         is_synced_ = false;
     }
 
-    std::mutex mutex_;
-    bool is_synced_ = false;
-    int additions_ = 0;     // In progress.
-    uint64_t version_ = 0;  // Rises when one begins or ends.
+    ThreadMutex mutex_;
+    bool is_synced_ GUARDED_BY(mutex_) = false;
+    int additions_ GUARDED_BY(mutex_) = 0;     // In progress.
+    uint64_t version_ GUARDED_BY(mutex_) = 0;  // Rises when one begins or ends.
 };
 
 }  // namespace sandstore

@@ -160,7 +160,7 @@ bool DiskEnv::FileExists(const std::string& name) {
 }
 
 Status DiskEnv::GetChildren(const std::string& folder, std::vector<std::string>* names) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     if (!files_) {
         DiskCall call;
         call.list(folder);
@@ -174,7 +174,7 @@ Status DiskEnv::GetChildren(const std::string& folder, std::vector<std::string>*
 }
 
 void DiskEnv::note_file(const std::string& name, bool exists) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     if (!files_ || name.ends_with(".log")) return;
     if (exists) {
         files_->insert(name.substr(name.rfind('/') + 1));
@@ -213,13 +213,13 @@ Status DiskEnv::RenameFile(const std::string& from, const std::string& to) {
 }
 
 void DiskEnv::Schedule(void (*work)(void*), void* argument) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     work_ = [work, argument] { work(argument); };
     changed_.notify_all();
 }
 
 void DiskEnv::run_background_work() {
-    for (std::unique_lock lock(mutex_); work_; lock.lock()) {
+    for (MutexLock lock(mutex_); work_; lock.lock()) {
         const std::function<void()> work = std::exchange(work_, nullptr);
         lock.unlock();
         work();
@@ -230,13 +230,13 @@ void DiskEnv::run_background_work_for(const std::function<void()>& wait) {
     bool has_returned = false;
     const std::jthread waiter([&] {
         wait();
-        const std::lock_guard lock(mutex_);
+        const MutexLock lock(mutex_);
         has_returned = true;
         changed_.notify_all();
     });
     for (bool is_last = false; !is_last; run_background_work()) {
-        std::unique_lock lock(mutex_);
-        changed_.wait(lock, [&] { return work_ || has_returned; });
+        MutexLock lock(mutex_);
+        changed_.wait(lock, [&]() REQUIRES(mutex_) { return work_ || has_returned; });
         is_last = has_returned;
     }
 }

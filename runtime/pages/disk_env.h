@@ -10,13 +10,12 @@
 #include <leveldb/env.h>
 
 #include <atomic>
-#include <condition_variable>
 #include <functional>
-#include <mutex>
 #include <optional>
 #include <set>
 
 #include "runtime/disk/disk_call.h"
+#include "runtime/thread_mutex.h"
 
 namespace sandstore {
 
@@ -70,11 +69,11 @@ class DiskEnv final : public leveldb::Env {
     std::atomic<bool> is_read_only_ = false;
     std::atomic<bool> was_out_of_space_ = false;
     std::atomic<bool> was_existence_guessed_ = false;  // By the last FileExists(). Then a missing file is no damage.
-    std::mutex mutex_;
-    std::condition_variable changed_;
+    ThreadMutex mutex_;
+    ThreadCondition changed_;
     // LevelDB lists its folder after each flush, which would cost a system call for each of thousands of files.
-    std::optional<std::set<std::string>> files_;
-    std::function<void()> work_;  // A database schedules one piece at a time.
+    std::optional<std::set<std::string>> files_ GUARDED_BY(mutex_);
+    std::function<void()> work_ GUARDED_BY(mutex_);  // A database schedules one piece at a time.
 };
 
 }  // namespace sandstore

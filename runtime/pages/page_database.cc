@@ -75,13 +75,19 @@ void PageDatabase::check(const leveldb::Status& status) {
     throw PageFailure{env_.take_out_of_space() ? pb::STATUS_ENOSPC : pb::STATUS_UNAVAILABLE, why};
 }
 
-PageDatabase::Use PageDatabase::open(Access access) {
-    const auto is_open = [&] { return db_ != nullptr && (access == Access::kRead || !env_.is_read_only()); };
+SharedLock PageDatabase::open(Access access) {
+    const auto is_open = [&]() REQUIRES_SHARED(mutex_) {
+        return db_ != nullptr && (access == Access::kRead || !env_.is_read_only());
+    };
     while (true) {
-        if (Use use(mutex_); is_open()) return use;
-        const std::lock_guard lock(mutex_);
+        if (SharedLock use(mutex_); is_open()) return use;
+        const ExclusiveLock lock(mutex_);
         if (!is_open()) open_exclusively(access);
     }
+}
+
+void PageDatabase::open_for_writing() {
+    const SharedLock use = open(Access::kWrite);
 }
 
 void PageDatabase::open_exclusively(Access access) {
@@ -121,7 +127,7 @@ void PageDatabase::open_exclusively(Access access) {
 }
 
 std::string PageDatabase::get(uint64_t id) {
-    const Use use = open();
+    const SharedLock use = open();
     std::string page;
     const leveldb::Status status = db_->Get(verified_reads(), page_key(id), &page);
     check(status.IsNotFound() ? leveldb::Status::Corruption(str_cat("page ", id, " is missing")) : status);
@@ -136,13 +142,13 @@ PageView PageDatabase::get(const PageRef& ref, std::string* bytes) {
 }
 
 std::optional<std::string> PageDatabase::salvage(uint64_t id) {
-    const std::lock_guard lock(mutex_);
+    const ExclusiveLock lock(mutex_);
     if (!salvage_) salvage_.emplace(&env_, folder_);
     return salvage_->get(page_key(id));
 }
 
 uint64_t PageDatabase::next_id(uint64_t used_id) {
-    const Use use = open();
+    const SharedLock use = open();
     const std::unique_ptr<leveldb::Iterator> at(db_->NewIterator(verified_reads()));
     at->SeekToLast();
     if (at->status().IsIOError()) check(at->status());
@@ -151,7 +157,7 @@ uint64_t PageDatabase::next_id(uint64_t used_id) {
 }
 
 std::vector<uint64_t> PageDatabase::list(uint64_t first, uint64_t end, uint64_t bytes_max) {
-    const Use use = open();
+    const SharedLock use = open();
     const std::unique_ptr<leveldb::Iterator> at(db_->NewIterator(verified_reads()));
     std::vector<uint64_t> ids;
     uint64_t bytes = 0;
@@ -165,7 +171,7 @@ std::vector<uint64_t> PageDatabase::list(uint64_t first, uint64_t end, uint64_t 
 
 void PageDatabase::verify_around(uint64_t first, uint64_t end) {
     (void)list(end, UINT64_MAX, kTableBytesMax);
-    const Use use = open();
+    const SharedLock use = open();
     const std::unique_ptr<leveldb::Iterator> at(db_->NewIterator(verified_reads()));
     at->Seek(page_key(first));
     for (uint64_t bytes = 0; at->Valid() && bytes < kTableBytesMax; at->Prev()) bytes += at->value().size();
@@ -173,7 +179,7 @@ void PageDatabase::verify_around(uint64_t first, uint64_t end) {
 }
 
 uint64_t PageDatabase::disk_bytes(uint64_t first, uint64_t end) {
-    const Use use = open();
+    const SharedLock use = open();
     const std::string from = page_key(first);
     const std::string to = page_key(end);
     const leveldb::Range range(from, to);
@@ -200,14 +206,14 @@ void PageDatabase::erase(std::span<const uint64_t> ids, uint64_t first, uint64_t
     }
     const std::string from = page_key(first);
     const std::string to = page_key(end - 1);
-    commit(&batch, Access::kWrite, [&] {
+    commit(&batch, Access::kWrite, [&]() REQUIRES_SHARED(mutex_) {
         const leveldb::Range range(from, to);
         db_->CompactRange(&range.start, &range.limit);
     });
 }
 
 void PageDatabase::commit(leveldb::WriteBatch* batch, Access access, const std::function<void()>& compact) {
-    Use use = open(access);
+    SharedLock use = open(access);
     env_.run_background_work();  // A write would wait for a compaction that is due.
     leveldb::Status status = db_->Write({}, batch);
     if (status.ok()) status = db_->Write({}, nullptr);  // Starts the flush, as CompactRange() does.
@@ -218,7 +224,7 @@ void PageDatabase::commit(leveldb::WriteBatch* batch, Access access, const std::
     use.unlock();
     // After a failure, LevelDB refuses all writes until it is opened again.
     if (!status.ok() || ++commits_ % kCommitsPerOpen == 0) {
-        const std::lock_guard lock(mutex_);
+        const ExclusiveLock lock(mutex_);
         close();
     }
     try {
@@ -232,7 +238,7 @@ void PageDatabase::commit(leveldb::WriteBatch* batch, Access access, const std::
 // LevelDB deletes unfinished tables when it opens a database for writing.
 void PageDatabase::remove_leftovers() {
     try {
-        (void)open(Access::kWrite);
+        open_for_writing();
     } catch (const PageFailure&) {
         return;  // The next change reports it.
     }
@@ -241,7 +247,7 @@ void PageDatabase::remove_leftovers() {
 // Only changes write or delete files, so the folder stays as it is listed.
 void PageDatabase::clone(const std::string& folder) {
     SANDSTORE_CHECK(folder != folder_, "a clone of ", folder_, " would overwrite it");
-    const Use use = open(Access::kWrite);
+    const SharedLock use = open(Access::kWrite);
     DiskCall call;
     call.make_directory(folder);
     call.list(folder_);
@@ -307,16 +313,16 @@ void PageDatabase::mirror(const PageRef& root) {
             }
         }
     }
-    (void)open(Access::kWrite);
+    open_for_writing();
     DiskCall call;
     call.replace(str_cat(folder_, "/", PageSalvage::kMirrorFile), Payload(std::move(file)));
     check(env_.run(call));
-    const std::lock_guard lock(mutex_);
+    const ExclusiveLock lock(mutex_);
     salvage_.reset();
 }
 
 void PageDatabase::destroy() {
-    const std::lock_guard lock(mutex_);
+    const ExclusiveLock lock(mutex_);
     close();
     env_.set_read_only(false);
     DiskCall call;

@@ -4,13 +4,13 @@
 
 #include <cstdint>
 #include <memory>
-#include <shared_mutex>
 #include <span>
 #include <string>
 #include <vector>
 
 #include "runtime/disk/page_format.h"
 #include "runtime/pages/page_salvage.h"
+#include "runtime/thread_mutex.h"
 
 namespace leveldb {
 class DB;
@@ -63,23 +63,22 @@ class PageDatabase {
     void destroy();           // Deletes the folder, also of a damaged database.
 
  private:
-    using Use = std::shared_lock<std::shared_mutex>;
-
     enum class Access { kRead, kWrite, kCreate };
 
-    Use open(Access access = Access::kRead);
-    void open_exclusively(Access access);
+    SharedLock open(Access access = Access::kRead) RETURNS_SHARED_LOCK(mutex_);
+    void open_for_writing();
+    void open_exclusively(Access access) REQUIRES(mutex_);
     void copy_file(const std::string& from, const std::string& to, uint64_t bytes);
-    void close();  // With the mutex held exclusively.
+    void close() REQUIRES(mutex_);
     void commit(leveldb::WriteBatch* batch, Access access, const std::function<void()>& compact);
     void check(const leveldb::Status& status);
 
     DiskEnv env_;
     const std::string folder_;
     const int open_tables_max_;
-    std::shared_mutex mutex_;  // Held exclusively to open and close.
-    std::unique_ptr<leveldb::DB> db_;
-    std::optional<PageSalvage> salvage_;
+    SharedMutex mutex_;  // Held exclusively to open and close.
+    std::unique_ptr<leveldb::DB> db_ GUARDED_BY(mutex_);
+    std::optional<PageSalvage> salvage_ GUARDED_BY(mutex_);
     uint64_t commits_ = 0;
 };
 

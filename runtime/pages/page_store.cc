@@ -59,7 +59,7 @@ Message PageStore::run(const Message& request) {
         *done->mutable_status() = make_status(failure.code, failure.why);
     }
     done->set_sync_failed(has_sync_failed_);
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     done->set_open_databases(static_cast<uint32_t>(open_.size()));
     return reply;
 }
@@ -111,7 +111,7 @@ std::string PageStore::run(const pb::PageJob& job, std::string_view payload, pb:
 // A database is closed only when no job uses it, so that no folder is ever open twice.
 std::shared_ptr<PageDatabase> PageStore::database(uint32_t group, uint64_t number) {
     const std::string folder = page_database_folder(group, number);
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     const auto found = std::ranges::find_if(open_, [&](const auto& open) { return open.first == folder; });
     if (found != open_.end()) {
         open_.splice(open_.begin(), open_, found);
@@ -202,7 +202,7 @@ void PageStore::drop(const pb::PageJob& job) {
         leftovers_.erase(number);
         const std::shared_ptr<PageDatabase> dropped = database(job.group(), number);
         dropped->destroy();
-        const std::lock_guard lock(mutex_);
+        const MutexLock lock(mutex_);
         open_.remove_if([&](const auto& open) { return open.second == dropped; });
     }
 }

@@ -10,6 +10,7 @@
 
 #include "runtime/pages/page_collector.h"
 #include "runtime/pages/page_stream.h"
+#include "runtime/thread_mutex.h"
 
 namespace sandstore {
 
@@ -55,9 +56,10 @@ class PageStore {
     const size_t open_databases_max_;
     const uint64_t reserve_bytes_;
     const PageStoreSizes sizes_;
-    std::mutex mutex_;                                                       // Guards open_.
-    std::list<std::pair<std::string, std::shared_ptr<PageDatabase>>> open_;  // By folder; most recently used first.
-    std::map<uint64_t, PageImport> imports_;                                 // By database.
+    ThreadMutex mutex_;
+    // By folder; most recently used first.
+    std::list<std::pair<std::string, std::shared_ptr<PageDatabase>>> open_ GUARDED_BY(mutex_);
+    std::map<uint64_t, PageImport> imports_;  // By database.
     std::map<uint64_t, PageCollector> collectors_;
     std::map<uint64_t, PageCollector::Leftover> leftovers_;  // Of the last collection.
 };

@@ -20,6 +20,7 @@ elseif(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")  # Else a compiler cache takes ea
     add_compile_options("SHELL:-Xclang -fno-pch-timestamp")
     # In a unity build, one file's DECLARE of a gflag can follow another file's DEFINE.
     list(APPEND SANDSTORE_WARNINGS -Wno-ignored-attributes)
+    list(APPEND SANDSTORE_WARNINGS -Wthread-safety)  # See runtime/thread_mutex.h.
     if(PROJECT_IS_TOP_LEVEL AND NOT SANDSTORE_STATIC)  # The tests link about 60 programs, and lld is much faster.
         include(CheckLinkerFlag)
         check_linker_flag(CXX -fuse-ld=lld has_lld)

@@ -1,7 +1,7 @@
 // The analyzers that are named after a language, other than `english`.
 #include <algorithm>
-#include <mutex>
 
+#include "runtime/thread_mutex.h"
 #include "search/analysis/components.h"
 #include "search/base/error.h"
 #include "search/base/values.h"
@@ -125,13 +125,13 @@ std::shared_ptr<const Analyzer> make_language_analyzer(std::string_view language
 
 const Analyzer* find_language_analyzer(std::string_view language, AnalysisVersion version) {
     struct Built {
-        std::mutex mutex;
-        std::map<const LanguageRecipe*, std::shared_ptr<const Analyzer>> analyzers;
+        ThreadMutex mutex;
+        std::map<const LanguageRecipe*, std::shared_ptr<const Analyzer>> analyzers GUARDED_BY(mutex);
     };
     const LanguageRecipe* recipe = find_recipe(language, version);
     if (recipe == nullptr) return nullptr;
     static Built* const built = new Built;  // Threads may outlive static objects.
-    const std::lock_guard lock(built->mutex);
+    const MutexLock lock(built->mutex);
     std::shared_ptr<const Analyzer>& analyzer = built->analyzers[recipe];
     if (!analyzer) analyzer = make_language_analyzer(language, {language, Json(), {.version = version}});
     return analyzer.get();

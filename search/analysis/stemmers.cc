@@ -1,9 +1,9 @@
 // The stemming filters. None of them changes a token that is marked as a keyword.
 #include <libstemmer.h>
 
-#include <mutex>
 #include <new>
 
+#include "runtime/thread_mutex.h"
 #include "search/analysis/components.h"
 #include "search/analysis/unicode.h"
 #include "search/base/error.h"
@@ -50,7 +50,7 @@ class SnowballFilter : public TokenFilter {
             const auto length = static_cast<size_t>(sb_stemmer_length(stemmer.get()));
             set_term(list, &token, {reinterpret_cast<const char*>(stem), length});
         }
-        const std::lock_guard lock(mutex_);
+        const MutexLock lock(mutex_);
         idle_.push_back(std::move(stemmer));
     }
 
@@ -59,7 +59,7 @@ class SnowballFilter : public TokenFilter {
 
     Stemmer create() const { return {sb_stemmer_new(language_.c_str(), "UTF_8"), sb_stemmer_delete}; }
     Stemmer borrow() const {
-        const std::lock_guard lock(mutex_);
+        const MutexLock lock(mutex_);
         if (idle_.empty()) return create();
         Stemmer stemmer = std::move(idle_.back());
         idle_.pop_back();
@@ -68,8 +68,8 @@ class SnowballFilter : public TokenFilter {
 
     std::string language_;
     bool is_refused_ = has_later_snowball();
-    mutable std::mutex mutex_;
-    mutable std::vector<Stemmer> idle_;
+    mutable ThreadMutex mutex_;
+    mutable std::vector<Stemmer> idle_ GUARDED_BY(mutex_);
 };
 
 void strip_possessive(std::string* word) {

@@ -1,7 +1,6 @@
 #include "search/base/budget.h"
 
-#include <mutex>
-
+#include "runtime/thread_mutex.h"
 #include "search/base/error.h"
 
 namespace sandstore::search {
@@ -28,7 +27,7 @@ void Budget::charge_node(uint64_t bytes, std::string_view purpose) {
 
 std::string run_with_budget(const std::function<bool()>& is_expired,
                             const std::function<std::string(Budget*)>& search) {
-    static std::mutex one_at_a_time;
+    static ThreadMutex one_at_a_time;  // Guards no field.
     {
         Budget budget(Budget::kMemoryBytesDefault, is_expired);
         try {
@@ -37,7 +36,7 @@ std::string run_with_budget(const std::function<bool()>& is_expired,
             if (!budget.was_crowded_out()) throw;
         }
     }
-    const std::lock_guard lock(one_at_a_time);
+    const MutexLock lock(one_at_a_time);
     Budget budget(Budget::kMemoryBytesDefault, is_expired);
     budget.allow_blocking();
     budget.work(Budget::kWorkBetweenChecks);  // The wait may have used up the request's time.

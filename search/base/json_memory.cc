@@ -2,10 +2,9 @@
 
 #include <algorithm>
 #include <chrono>
-#include <condition_variable>
-#include <mutex>
 #include <utility>
 
+#include "runtime/thread_mutex.h"
 #include "search/base/error.h"
 
 namespace sandstore::search {
@@ -16,9 +15,9 @@ constexpr uint64_t kCommittedTreeShares = 3;  // An update, or a node with more 
 constexpr uint64_t kCopiesOfParsedText = 5;   // As an update makes them.
 
 struct ChargedTrees {
-    std::mutex mutex;
-    std::condition_variable has_changed;
-    size_t running = 0;  // Threads that have a charge and are not waiting for more.
+    ThreadMutex mutex;
+    ThreadCondition has_changed;
+    size_t running GUARDED_BY(mutex) = 0;  // Threads that have a charge and are not waiting for more.
 };
 
 ChargedTrees& charged_trees() {
@@ -39,7 +38,7 @@ JsonMemory::~JsonMemory() {
     innermost_json_memory() = outer_;
     if (memory_.bytes() == 0) return;
     ChargedTrees& trees = charged_trees();
-    const std::lock_guard lock(trees.mutex);
+    const MutexLock lock(trees.mutex);
     memory_.resize(0);
     --trees.running;
     trees.has_changed.notify_all();
@@ -66,9 +65,11 @@ void JsonMemory::charge_text(size_t bytes) {
 
 void JsonMemory::grow_to(uint64_t bytes, Work work) {
     ChargedTrees& trees = charged_trees();
-    std::unique_lock lock(trees.mutex);
+    MutexLock lock(trees.mutex);
     if (memory_.bytes() != 0) --trees.running;
-    const auto is_decided = [&] { return memory_.try_grow(bytes - memory_.bytes()) || trees.running == 0; };
+    const auto is_decided = [&]() REQUIRES(trees.mutex) {
+        return memory_.try_grow(bytes - memory_.bytes()) || trees.running == 0;
+    };
     trees.has_changed.wait_for(lock, std::chrono::microseconds(MemoryReservation::kWaitUs), is_decided);
     if (work == Work::kCommitted) memory_.resize(bytes);
     // The lock stays held, so that the threads behind this one wait for its tree.

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <atomic>
 #include <map>
-#include <mutex>
 
+#include "runtime/thread_mutex.h"
 #include "search/base/bytes.h"
 #include "search/base/error.h"
 #include "search/index/attached_source.h"
@@ -67,14 +67,14 @@ std::shared_ptr<const Mapping> shared_mapping(const std::shared_ptr<const std::s
         std::shared_ptr<const Mapping> mapping;
     };
     struct Pool {
-        std::mutex mutex;
-        std::multimap<size_t, std::weak_ptr<Entry>> entries;  // By the hash of the text.
-        size_t sweep_size = 0;
+        ThreadMutex mutex;
+        std::multimap<size_t, std::weak_ptr<Entry>> entries GUARDED_BY(mutex);  // By the hash of the text.
+        size_t sweep_size GUARDED_BY(mutex) = 0;
     };
     static Pool* const pool = new Pool;  // Worker threads may outlive static objects.
     FlatSettings inputs = mapping_inputs(settings);
     const size_t hash = std::hash<std::string>()(*text);
-    const std::lock_guard lock(pool->mutex);
+    const MutexLock lock(pool->mutex);
     for (auto [at, end] = pool->entries.equal_range(hash); at != end; ++at) {
         const std::shared_ptr<Entry> entry = at->second.lock();
         if (entry && entry->inputs == inputs && *entry->text == *text) return {entry, entry->mapping.get()};
@@ -108,7 +108,7 @@ struct IndexDefinition::LazyMapping {
     explicit LazyMapping(std::shared_ptr<const std::string> json) : text(std::move(json)) {}
 
     const std::shared_ptr<const std::string> text;
-    std::mutex mutex;                       // Held while parsing.
+    ThreadMutex mutex;  // Guards no field, since `is_parsed` publishes the result. Held while parsing.
     std::shared_ptr<const Mapping> parsed;  // Constant once `is_parsed` is set.
     std::atomic<bool> is_parsed = false;
     std::atomic<bool> was_used = true;
@@ -195,7 +195,7 @@ const std::shared_ptr<const Mapping>& IndexDefinition::mapping() const {
     LazyMapping& lazy = *mapping_;
     if (!lazy.was_used.load(std::memory_order_relaxed)) lazy.was_used = true;
     if (lazy.is_parsed) return lazy.parsed;
-    const std::lock_guard lock(lazy.mutex);
+    const MutexLock lock(lazy.mutex);
     if (!lazy.parsed) lazy.parsed = shared_mapping(lazy.text, settings_, nullptr);
     if (!lazy.parsed) {
         lazy.parsed = shared_mapping(

@@ -1,8 +1,8 @@
 #include "search/phases/context_memory.h"
 
 #include <map>
-#include <mutex>
 
+#include "runtime/thread_mutex.h"
 #include "search/base/error.h"
 #include "search/store/shard_reader.h"
 
@@ -15,8 +15,8 @@ struct PinnedObject {
 };
 
 struct PinnedObjects {
-    std::mutex mutex;
-    std::map<const void*, PinnedObject> by_address;
+    ThreadMutex mutex;
+    std::map<const void*, PinnedObject> by_address GUARDED_BY(mutex);
 };
 
 PinnedObjects& pinned_objects() {
@@ -46,7 +46,7 @@ ContextMemory::ContextMemory(MemoryUse use, uint64_t bytes, const ShardReader* p
 }
 
 bool ContextMemory::pin(const void* object, uint64_t bytes, bool is_renewal) {
-    const std::lock_guard lock(pinned_objects().mutex);
+    const MutexLock lock(pinned_objects().mutex);
     PinnedObject& pinned = pinned_objects().by_address[object];
     pins_.push_back(object);
     ++pinned.contexts;
@@ -55,7 +55,7 @@ bool ContextMemory::pin(const void* object, uint64_t bytes, bool is_renewal) {
 
 void ContextMemory::unpin_all() {
     if (pins_.empty()) return;
-    const std::lock_guard lock(pinned_objects().mutex);
+    const MutexLock lock(pinned_objects().mutex);
     for (const void* object : pins_) {
         const auto pinned = pinned_objects().by_address.find(object);
         if (--pinned->second.contexts == 0) pinned_objects().by_address.erase(pinned);

@@ -40,7 +40,7 @@ void SearchContexts::put(Kind kind, std::string_view token, SearchContext contex
     Entry entry{std::make_shared<const SearchContext>(std::move(context)), keep_alive_ms, 0, nullptr};
     const size_t bytes = entry.context->bytes + kContextOverheadBytes;
     std::vector<Pointer> removed;
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     const auto old = entries_.find(key);
     // Hits and replies belong to a search in progress, which open scrolls must not stop.
     const bool lasts = kind == Kind::kScroll || kind == Kind::kPointInTime;
@@ -62,7 +62,7 @@ void SearchContexts::put(Kind kind, std::string_view token, SearchContext contex
 SearchContexts::Pointer SearchContexts::find(Kind kind, std::string_view token, std::string_view owner,
                                              int64_t keep_alive_ms, int64_t wall_ms) {
     const std::string key = context_key(kind, owner, token);
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     const auto found = entries_.find(key);
     if (found == entries_.end() || found->second.expires_ms < wall_ms) return nullptr;
     Entry& entry = found->second;
@@ -83,7 +83,7 @@ SearchContexts::Entries::iterator SearchContexts::erase(Entries::iterator entry,
 size_t SearchContexts::remove(Kind kind, std::string_view token, std::string_view owner) {
     const std::string key = context_key(kind, owner, token);
     std::vector<Pointer> removed;
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     auto entry = entries_.lower_bound(key);
     while (entry != entries_.end() && (token.empty() ? entry->first.starts_with(key) : entry->first == key)) {
         entry = erase(entry, &removed);
@@ -94,7 +94,7 @@ size_t SearchContexts::remove(Kind kind, std::string_view token, std::string_vie
 Json SearchContexts::list_points_in_time(std::string_view owner, int64_t wall_ms) const {
     const std::string prefix = context_key(Kind::kPointInTime, owner, "");
     Json list = Json::array();
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     for (auto at = entries_.lower_bound(prefix); at != entries_.end() && at->first.starts_with(prefix); ++at) {
         const Entry& entry = at->second;
         if (entry.expires_ms < wall_ms || entry.context->text.empty()) continue;
@@ -108,14 +108,14 @@ Json SearchContexts::list_points_in_time(std::string_view owner, int64_t wall_ms
 
 void SearchContexts::expire(int64_t wall_ms) {
     std::vector<Pointer> removed;
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     for (auto entry = entries_.begin(); entry != entries_.end();) {
         entry = entry->second.expires_ms < wall_ms ? erase(entry, &removed) : std::next(entry);
     }
 }
 
 bool SearchContexts::empty() const {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     return entries_.empty();
 }
 

@@ -4,12 +4,12 @@
 #include <cstdint>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "runtime/thread_mutex.h"
 #include "search/phases/context_memory.h"
 #include "search/phases/phase_messages.h"
 #include "search/phases/shard_searcher.h"
@@ -65,15 +65,15 @@ class SearchContexts {
     using Entries = std::map<std::string, Entry>;  // By kind, owner and token.
 
     // Moves the context to `removed`, so that its reader is destroyed outside the lock.
-    Entries::iterator erase(Entries::iterator entry, std::vector<Pointer>* removed);
-    void check_limits(Kind kind, size_t bytes) const;
+    Entries::iterator erase(Entries::iterator entry, std::vector<Pointer>* removed) REQUIRES(mutex_);
+    void check_limits(Kind kind, size_t bytes) const REQUIRES(mutex_);
 
     const SearcherLimits limits_;
-    mutable std::mutex mutex_;
-    Entries entries_;
-    size_t bytes_ = 0;
-    size_t scrolls_ = 0;
-    size_t points_in_time_ = 0;
+    mutable ThreadMutex mutex_;
+    Entries entries_ GUARDED_BY(mutex_);
+    size_t bytes_ GUARDED_BY(mutex_) = 0;
+    size_t scrolls_ GUARDED_BY(mutex_) = 0;
+    size_t points_in_time_ GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace sandstore::search

@@ -8,19 +8,19 @@
 namespace sandstore::search {
 
 IndexingMemory::Account::Account(IndexingMemory& memory, ShardStore& store) : memory_(memory), store_(store) {
-    const std::lock_guard lock(memory_.accounts_mutex_);
+    const MutexLock lock(memory_.accounts_mutex_);
     memory_.accounts_.push_back(this);
 }
 
 IndexingMemory::Account::~Account() {
-    const std::lock_guard lock(memory_.accounts_mutex_);
+    const MutexLock lock(memory_.accounts_mutex_);
     std::erase(memory_.accounts_, this);
     memory_.used_bytes_ -= bytes_;
     set_recent_bytes(0);
 }
 
 void IndexingMemory::Account::update() {
-    const std::lock_guard lock(update_mutex_);
+    const MutexLock lock(update_mutex_);
     const uint64_t bytes = store_.spillable_bytes();
     memory_.used_bytes_ += bytes - bytes_.exchange(bytes);
 }
@@ -38,7 +38,7 @@ uint64_t IndexingMemory::recent_bytes_max() const {
 void IndexingMemory::make_room() {
     const uint64_t room_bytes = bytes_max_ - std::min(recent_bytes(), bytes_max_ / 2);
     if (used_bytes_ <= room_bytes) return;
-    const std::lock_guard lock(accounts_mutex_);
+    const MutexLock lock(accounts_mutex_);
     std::vector<std::pair<uint64_t, Account*>> by_size;
     by_size.reserve(accounts_.size());
     for (Account* account : accounts_) by_size.emplace_back(account->bytes_.load(), account);

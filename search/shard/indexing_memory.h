@@ -4,9 +4,9 @@
 
 #include <atomic>
 #include <cstdint>
-#include <mutex>
 #include <vector>
 
+#include "runtime/thread_mutex.h"
 #include "search/base/error.h"
 #include "search/mapping/mapping.h"
 #include "search/store/shard_store.h"
@@ -31,7 +31,7 @@ class IndexingMemory {
 
         IndexingMemory& memory_;
         ShardStore& store_;
-        std::mutex update_mutex_;
+        ThreadMutex update_mutex_;  // Guards no field: it keeps an older measurement from replacing a newer one.
         std::atomic<uint64_t> bytes_ = 0;
         std::atomic<uint64_t> recent_bytes_ = 0;
     };
@@ -53,7 +53,7 @@ class IndexingMemory {
     template <typename Work>
     bool run_document(uint64_t document_bytes_max, const Work& work) {
         if (fits(bytes_max_ / kSmallDocumentShare, work)) return true;
-        const std::lock_guard lock(large_document_mutex_);
+        const MutexLock lock(large_document_mutex_);
         return fits(document_bytes_max, work);
     }
 
@@ -74,9 +74,9 @@ class IndexingMemory {
     const uint64_t bytes_max_;
     std::atomic<uint64_t> used_bytes_ = 0;
     std::atomic<uint64_t> recent_bytes_ = 0;
-    std::mutex large_document_mutex_;
-    std::mutex accounts_mutex_;  // Held while stores spill, so other writers wait instead of adding more.
-    std::vector<Account*> accounts_;
+    ThreadMutex large_document_mutex_;  // Guards no field: see run_document().
+    ThreadMutex accounts_mutex_;        // Held while stores spill, so other writers wait instead of adding more.
+    std::vector<Account*> accounts_ GUARDED_BY(accounts_mutex_);
 };
 
 }  // namespace sandstore::search

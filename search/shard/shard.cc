@@ -29,7 +29,7 @@ Shard::Shard(FileSystem& files, BlockCache& cache, std::string directory, const 
 }
 
 Shard::Decision Shard::decide(std::span<const std::string_view> requests, const JobInputs& inputs) {
-    const std::lock_guard lock(writer_mutex_);
+    const MutexLock lock(writer_mutex_);
     indexing_memory_.make_room();
     Decision decision;
     WriteDecider decider(store_, state_, indexing_memory_, inputs.random, inputs.wall_ms);
@@ -63,7 +63,7 @@ Shard::Decision Shard::decide(std::span<const std::string_view> requests, const 
 }
 
 void Shard::apply(std::string_view bytes, int64_t wall_ms) {
-    const std::lock_guard lock(writer_mutex_);
+    const MutexLock lock(writer_mutex_);
     const WriteBatch batch = WriteBatch::decode(bytes);
     if (batch.number != state_.batches || batch.previous_id != state_.history) {
         throw LogDiverged(str_cat("batch ", batch.number, " of the log does not follow the ", state_.batches,
@@ -83,31 +83,31 @@ void Shard::apply(std::string_view bytes, int64_t wall_ms) {
     publish_progress(before.durable, before.unflushed_bytes + bytes.size());
     const auto deletes = static_cast<uint64_t>(
         std::ranges::count(batch.operations, WriteBatch::Operation::Kind::kDelete, &WriteBatch::Operation::kind));
-    const std::lock_guard counters_lock(mutex_);
+    const MutexLock counters_lock(mutex_);
     counters_.index_total += batch.operations.size() - deletes;
     counters_.delete_total += deletes;
 }
 
 void Shard::flush() {
-    const std::lock_guard lock(writer_mutex_);
+    const MutexLock lock(writer_mutex_);
     if (is_within_batch_) fail(503, kIoFailure, "the shard failed in the middle of a batch, and is being reopened");
     if (progress().durable == state_.batches) return;
     store_.commit(state_.encode());
     indexing_account_.update();
     publish_progress(state_.batches, 0);
-    const std::lock_guard counters_lock(mutex_);
+    const MutexLock counters_lock(mutex_);
     ++counters_.flush_total;
 }
 
 void Shard::release_replaced_files(int64_t wall_ms, bool needs_space) {
-    const std::lock_guard lock(writer_mutex_);
+    const MutexLock lock(writer_mutex_);
     if (unrefreshed_since_ms_ == 0 || is_within_batch_) return;
     const int64_t interval_ms = newest_definition()->settings().refresh_interval_ms;
     if (needs_space || (interval_ms >= 0 && wall_ms - unrefreshed_since_ms_ >= interval_ms)) refresh();
 }
 
 void Shard::forget_older(const RecentAges& ages, int64_t wall_ms, RecentSizes* left) {
-    const std::lock_guard lock(writer_mutex_);
+    const MutexLock lock(writer_mutex_);
     const int64_t idle_ms = std::max<int64_t>(wall_ms - state_.wall_ms, 0);
     state_.summarize_before(state_.wall_ms + idle_ms - ages.tombstone_ms, state_.clock_ms + idle_ms - ages.reply_ms);
     left->tombstone_bytes += state_.tombstones.memory_bytes();
@@ -117,13 +117,13 @@ void Shard::forget_older(const RecentAges& ages, int64_t wall_ms, RecentSizes* l
 
 void Shard::publish_progress(uint64_t durable, uint64_t unflushed_bytes) {
     indexing_account_.set_recent_bytes(state_.tombstones.memory_bytes() + state_.replies.memory_bytes());
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     progress_ = {state_.batches, state_.history, durable, unflushed_bytes};
     counters_.next_seq_no = state_.next_seq_no;
 }
 
 ShardProgress Shard::progress() const {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     return progress_;
 }
 
@@ -139,13 +139,13 @@ IndexPointer Shard::keep_newest(std::string_view encoded) {
     IndexDefinition decoded = IndexDefinition::decode(encoded);
     if (const IndexPointer known = newest_definition()) decoded.share_mapping_with(*known);
     auto definition = std::make_shared<const IndexDefinition>(std::move(decoded));
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     if (definition_ == nullptr || definition_->version < definition->version) definition_ = definition;
     return definition;
 }
 
 IndexPointer Shard::newest_definition() const {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     return definition_;
 }
 
@@ -157,9 +157,11 @@ void Shard::refresh_if_due(int64_t wall_ms) {
     const int64_t age_ms = std::abs(wall_ms - since_ms);  // The clock may have been set back.
     if (interval_ms < 0 || age_ms < interval_ms) return;
     is_refresh_wanted_ = true;
-    std::unique_lock lock(writer_mutex_, std::try_to_lock);
-    if (!lock.owns_lock() && age_ms < interval_ms + kRefreshGraceMs) return;
-    if (!lock.owns_lock()) lock.lock();
+    MutexLock lock(writer_mutex_, std::defer_lock);
+    if (!lock.try_lock()) {
+        if (age_ms < interval_ms + kRefreshGraceMs) return;
+        lock.lock();
+    }
     if (is_refresh_wanted_) refresh();
 }
 
@@ -168,7 +170,7 @@ void Shard::refresh() {
     indexing_account_.update();
     unrefreshed_since_ms_ = 0;
     is_refresh_wanted_ = false;
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     ++counters_.refresh_total;
 }
 

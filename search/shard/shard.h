@@ -6,12 +6,12 @@
 #include <cstdint>
 #include <functional>
 #include <map>
-#include <mutex>
 #include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "runtime/thread_mutex.h"
 #include "search/phases/shard_searcher.h"
 #include "search/shard/indexing_memory.h"
 #include "search/shard/operations.h"
@@ -96,8 +96,8 @@ class Shard {
     IndexPointer keep_newest(std::string_view encoded);
     IndexPointer newest_definition() const;
     void refresh_if_due(int64_t wall_ms);
-    void refresh();
-    void publish_progress(uint64_t durable, uint64_t unflushed_bytes);
+    void refresh() REQUIRES(writer_mutex_);
+    void publish_progress(uint64_t durable, uint64_t unflushed_bytes) REQUIRES(writer_mutex_);
 
     // shard_requests.cc
     std::string answer(const ShardRequest& request, const JobInputs& inputs);
@@ -115,17 +115,18 @@ class Shard {
     IndexingMemory::Account indexing_account_{indexing_memory_, store_};
     ShardSearcher searcher_;
 
-    std::mutex writer_mutex_;  // Guards the next three.
-    ShardState state_;
-    bool is_within_batch_ = false;
-    std::atomic<int64_t> unrefreshed_since_ms_ = 0;  // 0: everything is visible. Readers look without the mutex.
+    ThreadMutex writer_mutex_;
+    ShardState state_ GUARDED_BY(writer_mutex_);
+    bool is_within_batch_ GUARDED_BY(writer_mutex_) = false;
+    // 0: everything is visible. It changes under `writer_mutex_`, but readers look without it.
+    std::atomic<int64_t> unrefreshed_since_ms_ = 0;
     std::atomic<bool> is_refresh_wanted_ = false;
 
-    mutable std::mutex mutex_;  // Guards all below. Never held during I/O.
-    IndexPointer definition_;   // The newest one seen, in the log or in a request.
-    ShardProgress progress_;
-    ShardStats counters_;
-    std::map<uint64_t, Hold> holds_;
+    mutable ThreadMutex mutex_;                   // Never held during I/O.
+    IndexPointer definition_ GUARDED_BY(mutex_);  // The newest one seen, in the log or in a request.
+    ShardProgress progress_ GUARDED_BY(mutex_);
+    ShardStats counters_ GUARDED_BY(mutex_);
+    std::map<uint64_t, Hold> holds_ GUARDED_BY(mutex_);
 };
 
 }  // namespace sandstore::search

@@ -39,7 +39,7 @@ std::string Shard::answer(const ShardRequest& request, const JobInputs& inputs) 
         case ShardRequest::Kind::kSearch: {
             refresh_if_due(inputs.wall_ms);
             {
-                const std::lock_guard lock(mutex_);
+                const MutexLock lock(mutex_);
                 ++counters_.search_total;
             }
             return run_with_budget(inputs.is_expired, [&](Budget* budget) {
@@ -80,7 +80,7 @@ GetReply Shard::get(const GetRequest& request, int64_t wall_ms) {
         const auto& found = reply.documents.emplace_back(request.realtime ? store_.get(id) : store_.reader()->get(id));
         if (found) bytes += found->source.size() + id.size();
     }
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     counters_.get_total += reply.documents.size();
     return reply;
 }
@@ -91,7 +91,7 @@ ShardStats Shard::stats(int64_t wall_ms) {
     const StoreStats stored = store_.stats();
     const uint64_t memory_bytes = store_.memory_bytes();
     const NestedCounts nested = count_nested_objects(*reader);  // OpenSearch's statistics count them as documents.
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     ShardStats stats = counters_;
     stats.documents = reader->live_count() + nested.live;
     stats.deleted_documents = reader->doc_count() - reader->live_count() + nested.deleted;
@@ -107,7 +107,7 @@ VerifyReply Shard::verify() {
     VerifyReply reply;
     std::shared_ptr<const ShardReader> reader;
     {
-        const std::lock_guard lock(writer_mutex_);
+        const MutexLock lock(writer_mutex_);
         reader = store_.realtime_reader();
         reply.next_seq_no = state_.next_seq_no;
     }
@@ -125,7 +125,7 @@ ExportReply Shard::export_page(const ExportRequest& request, const JobInputs& in
     uint64_t id = inputs.random;
     uint64_t next = 0;
     if (request.cursor.empty()) {
-        const std::lock_guard lock(writer_mutex_);
+        const MutexLock lock(writer_mutex_);
         add_hold(id, {inputs.wall_ms + kHoldMs, nullptr, store_.realtime_reader()});
     } else {
         ByteReader cursor(request.cursor);
@@ -147,7 +147,7 @@ ExportReply Shard::export_page(const ExportRequest& request, const JobInputs& in
         cursor.varint(id);
         cursor.varint(next);
     } else if (request.cursor.empty()) {
-        const std::lock_guard lock(mutex_);
+        const MutexLock lock(mutex_);
         holds_.erase(id);
     }
     return reply;
@@ -176,7 +176,7 @@ std::string Shard::read_held_file(uint64_t hold, const std::string& name, uint64
 
 // At the limit, the hold that has been unused for longest makes room.
 void Shard::add_hold(uint64_t id, Hold hold) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     if (holds_.size() >= kHoldsMax) {
         holds_.erase(std::ranges::min_element(holds_, {}, [](const auto& entry) { return entry.second.until_ms; }));
     }
@@ -184,7 +184,7 @@ void Shard::add_hold(uint64_t id, Hold hold) {
 }
 
 Shard::Hold Shard::renew_hold(uint64_t id, int64_t wall_ms) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     const auto hold = holds_.find(id);
     if (hold == holds_.end()) fail(404, "search_context_missing_exception", "the export or copy has expired");
     hold->second.until_ms = wall_ms + kHoldMs;
@@ -193,13 +193,13 @@ Shard::Hold Shard::renew_hold(uint64_t id, int64_t wall_ms) {
 
 void Shard::expire(int64_t wall_ms) {
     searcher_.expire(wall_ms);
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     std::erase_if(holds_, [wall_ms](const auto& entry) { return entry.second.until_ms < wall_ms; });
 }
 
 bool Shard::has_contexts() const {
     if (searcher_.has_contexts()) return true;
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     return !holds_.empty();
 }
 

@@ -1,10 +1,10 @@
 #include "search/store/block_cache.h"
 
 #include <algorithm>
-#include <mutex>
 #include <utility>
 #include <vector>
 
+#include "runtime/thread_mutex.h"
 #include "search/store/hash.h"
 
 namespace sandstore::search {
@@ -30,24 +30,26 @@ struct BlockCache::Partition {
         uint8_t uses = 0;  // A hit raises it, and the hand lowers it. The hand evicts an entry at 0.
     };
 
-    size_t home_of(uint64_t owner, uint64_t key) const { return store_hash_mix(owner, key) & (slots.size() - 1); }
+    size_t home_of(uint64_t owner, uint64_t key) const REQUIRES(mutex) {
+        return store_hash_mix(owner, key) & (slots.size() - 1);
+    }
 
     // The entry's slot, or the free one where it belongs.
-    Slot& slot_of(uint64_t owner, uint64_t key) {
+    Slot& slot_of(uint64_t owner, uint64_t key) REQUIRES(mutex) {
         for (size_t at = home_of(owner, key);; at = (at + 1) & (slots.size() - 1)) {
             Slot& slot = slots[at];
             if (slot.object == nullptr || (slot.key == key && slot.owner == owner)) return slot;
         }
     }
 
-    void grow() {
+    void grow() REQUIRES(mutex) {
         for (Slot& slot : std::exchange(slots, std::vector<Slot>(2 * slots.size()))) {
             if (slot.object != nullptr) slot_of(slot.owner, slot.key) = std::move(slot);
         }
     }
 
     // There must be an entry.
-    void evict() {
+    void evict() REQUIRES(mutex) {
         const size_t mask = slots.size() - 1;
         do {
             hand = (hand + kCacheHandStride) & mask;
@@ -65,11 +67,11 @@ struct BlockCache::Partition {
         slots[gap] = {};
     }
 
-    std::mutex mutex;
-    std::vector<Slot> slots = std::vector<Slot>(16);  // A power of two.
-    size_t size = 0;
-    size_t hand = 0;
-    Stats stats;
+    ThreadMutex mutex;
+    std::vector<Slot> slots GUARDED_BY(mutex) = std::vector<Slot>(16);  // A power of two.
+    size_t size GUARDED_BY(mutex) = 0;
+    size_t hand GUARDED_BY(mutex) = 0;
+    Stats stats GUARDED_BY(mutex);
 };
 
 BlockCache::BlockCache(uint64_t bytes_max)
@@ -86,7 +88,7 @@ BlockCache::Partition& BlockCache::partition_of(uint64_t owner, uint64_t key) co
 
 BlockCache::Object BlockCache::find_object(uint64_t owner, uint64_t key) {
     Partition& partition = partition_of(owner, key);
-    const std::lock_guard lock(partition.mutex);
+    const MutexLock lock(partition.mutex);
     Partition::Slot& slot = partition.slot_of(owner, key);
     if (slot.object == nullptr) {
         ++partition.stats.misses;
@@ -102,7 +104,7 @@ void BlockCache::insert_object(uint64_t owner, uint64_t key, Object object, uint
     const uint64_t limit = partition_bytes_max_;
     if (bytes > std::min<uint64_t>(limit, UINT32_MAX)) return;
     Partition& partition = partition_of(owner, key);
-    const std::lock_guard lock(partition.mutex);
+    const MutexLock lock(partition.mutex);
     if (partition.slot_of(owner, key).object != nullptr) return;
     while (partition.stats.bytes + bytes > limit) partition.evict();
     if (2 * ++partition.size > partition.slots.size()) partition.grow();
@@ -114,7 +116,7 @@ void BlockCache::set_limit(uint64_t bytes) {
     const uint64_t limit = std::min(bytes, bytes_max_) / partition_count_;
     if (partition_bytes_max_.exchange(limit) <= limit) return;
     for (uint32_t i = 0; i < partition_count_; ++i) {
-        const std::lock_guard lock(partitions_[i].mutex);
+        const MutexLock lock(partitions_[i].mutex);
         while (partitions_[i].stats.bytes > limit) partitions_[i].evict();
     }
 }
@@ -122,8 +124,8 @@ void BlockCache::set_limit(uint64_t bytes) {
 BlockCache::Stats BlockCache::stats() const {
     Stats total;
     for (uint32_t i = 0; i < partition_count_; ++i) {
-        const std::lock_guard lock(partitions_[i].mutex);
-        const Stats& stats = partitions_[i].stats;
+        const MutexLock lock(partitions_[i].mutex);
+        const Stats stats = partitions_[i].stats;
         total.bytes += stats.bytes;
         total.hits += stats.hits;
         total.misses += stats.misses;

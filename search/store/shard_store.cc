@@ -40,17 +40,18 @@ void ShardStore::put(const StoredDocument& document, const IndexedDocument& inde
                          kStoredRecordBytesMax);
     }
     State& state = *state_;
-    const std::lock_guard writer_lock(state.writer_mutex);
-    if (state.view->buffer != nullptr && state.view->buffer->memory_bytes() > kWriteBufferBytesMax) state.seal_buffer();
-    std::shared_ptr<WriteBuffer>& buffer = state.view->buffer;
+    const MutexLock writer_lock(state.writer_mutex);
+    if (state.own_view()->buffer != nullptr && state.own_view()->buffer->memory_bytes() > kWriteBufferBytesMax)
+        state.seal_buffer();
+    std::shared_ptr<WriteBuffer>& buffer = state.own_view()->buffer;
     const uint64_t buffered = buffer == nullptr ? 0 : buffer->doc_count_with_nested();
-    if (state.view->segment_docs + buffered + count_objects(indexed) >= kShardDocsMax) {
+    if (state.own_view()->segment_docs + buffered + count_objects(indexed) >= kShardDocsMax) {
         illegal_argument("number of documents in the index cannot exceed ", kShardDocsMax);
     }
     std::optional<State::Found> old;
     if (!is_new_id) old = state.find(document.id, false);
 
-    const std::lock_guard lock(state.mutex);
+    const MutexLock lock(state.mutex);
     if (old) state.remove(*old, document.id);
     if (buffer == nullptr) buffer = std::make_shared<WriteBuffer>(state.options.hash_seed);
     buffer->add(document, record, indexed);
@@ -58,19 +59,19 @@ void ShardStore::put(const StoredDocument& document, const IndexedDocument& inde
 }
 
 bool ShardStore::remove(std::string_view id) {
-    const std::lock_guard writer_lock(state_->writer_mutex);
+    const MutexLock writer_lock(state_->writer_mutex);
     const std::optional<State::Found> old = state_->find(id, false);
     if (!old) return false;
-    const std::lock_guard lock(state_->mutex);
+    const MutexLock lock(state_->mutex);
     state_->remove(*old, id);
     return true;
 }
 
 void ShardStore::refresh() {
-    const std::lock_guard writer_lock(state_->writer_mutex);
-    if (!state_->has_invisible_writes) return;
+    const MutexLock writer_lock(state_->writer_mutex);
+    if (!state_->has_own_invisible_writes()) return;
     state_->seal_buffer();
-    const std::lock_guard lock(state_->mutex);
+    const MutexLock lock(state_->mutex);
     state_->visible = state_->snapshot();
     state_->has_invisible_writes = false;
 }
@@ -78,7 +79,7 @@ void ShardStore::refresh() {
 void ShardStore::commit(std::string_view user_data) {
     state_->directory->remove_unused();
     try {
-        const std::lock_guard writer_lock(state_->writer_mutex);
+        const MutexLock writer_lock(state_->writer_mutex);
         state_->commit(user_data);
     } catch (const Error&) {
         state_->directory->remove_unused();
@@ -89,7 +90,7 @@ void ShardStore::commit(std::string_view user_data) {
 
 void ShardStore::spill() {
     try {
-        const std::lock_guard writer_lock(state_->writer_mutex);
+        const MutexLock writer_lock(state_->writer_mutex);
         state_->spill();
     } catch (const Error&) {
         state_->directory->remove_unused();
@@ -98,15 +99,15 @@ void ShardStore::spill() {
 }
 
 std::shared_ptr<const ShardReader> ShardStore::realtime_reader() {
-    const std::lock_guard writer_lock(state_->writer_mutex);
-    if (!state_->has_invisible_writes) return state_->visible;
+    const MutexLock writer_lock(state_->writer_mutex);
+    if (!state_->has_own_invisible_writes()) return state_->own_visible();
     state_->seal_buffer();
-    const std::lock_guard lock(state_->mutex);
+    const MutexLock lock(state_->mutex);
     return state_->snapshot();
 }
 
 std::shared_ptr<const ShardReader> ShardStore::reader() const {
-    const std::lock_guard lock(state_->mutex);
+    const MutexLock lock(state_->mutex);
     return state_->visible;
 }
 
@@ -123,7 +124,7 @@ std::optional<StoredDocument> ShardStore::get(std::string_view id) const {
 }
 
 uint64_t ShardStore::uncommitted_bytes() const {
-    const std::lock_guard lock(state_->mutex);
+    const MutexLock lock(state_->mutex);
     const State::View& view = *state_->view;
     uint64_t bytes = view.buffer == nullptr ? 0 : view.buffer->memory_bytes();
     for (const ShardSegment& segment : view.segments) {
@@ -133,7 +134,7 @@ uint64_t ShardStore::uncommitted_bytes() const {
 }
 
 uint64_t ShardStore::spillable_bytes() const {
-    const std::lock_guard lock(state_->mutex);
+    const MutexLock lock(state_->mutex);
     const State::View& view = *state_->view;
     uint64_t bytes = view.buffer == nullptr ? 0 : kBufferPeakFactor * view.buffer->memory_bytes();
     const std::span<const ShardSegment> own = std::span(view.segments).subspan(count_file_segments(view.segments));
@@ -146,7 +147,7 @@ uint64_t ShardStore::spillable_bytes() const {
 }
 
 uint64_t ShardStore::memory_bytes() const {
-    const std::lock_guard lock(state_->mutex);
+    const MutexLock lock(state_->mutex);
     const State::View& view = *state_->view;
     uint64_t bytes =
         sizeof(State) + sizeof(StoreDirectory) + (view.buffer == nullptr ? 0 : view.buffer->memory_bytes());
@@ -159,7 +160,7 @@ uint64_t ShardStore::memory_bytes() const {
 }
 
 StoreStats ShardStore::stats() const {
-    const std::lock_guard lock(state_->mutex);
+    const MutexLock lock(state_->mutex);
     const State::View& view = *state_->view;
     StoreStats stats;
     stats.documents = live_count_of(view.segments) + (view.buffer == nullptr ? 0 : view.buffer->live_count());
@@ -184,16 +185,16 @@ bool ShardStore::pins_merged_files() const {
 
 bool ShardStore::merge(const IsCancelled& is_cancelled, const MergeSpace& space) {
     State& state = *state_;
-    const std::lock_guard merge_lock(state.merge_mutex);
-    return state.run_merges([&] {
+    const MutexLock merge_lock(state.merge_mutex);
+    return state.run_merges([&]() REQUIRES(state.merge_mutex) {
         if (const std::optional<MergeRange> range = state.next_merge(space)) state.merge_files(*range, is_cancelled);
     });
 }
 
 bool ShardStore::force_merge(uint32_t segments_max, const IsCancelled& is_cancelled) {
     State& state = *state_;
-    const std::lock_guard merge_lock(state.merge_mutex);
-    return state.run_merges([&] {
+    const MutexLock merge_lock(state.merge_mutex);
+    return state.run_merges([&]() REQUIRES(state.merge_mutex) {
         if (state.last_commit() == nullptr) return;
         if (segments_max > 0 && state.last_commit()->segments.size() > segments_max) {
             const MergeRange range = choose_forced_merge(state.last_commit()->segments, segments_max);
@@ -230,8 +231,8 @@ void ShardStore::verify() const {
     StoreDirectory& directory = *state_->directory;
     std::shared_ptr<const Commit> commit;
     {
-        const std::lock_guard writer_lock(state_->writer_mutex);  // The commit file must not change meanwhile.
-        commit = state_->committed;
+        const MutexLock writer_lock(state_->writer_mutex);  // The commit file must not change meanwhile.
+        commit = state_->own_committed();
         if (commit == nullptr) return;
         const std::vector<FileSystem::Entry> listing = directory.list();
         const std::optional<std::string> bytes = read_commit_file(directory, listing);
@@ -242,13 +243,13 @@ void ShardStore::verify() const {
 }
 
 bool ShardStore::has_unlisted() const {
-    const std::lock_guard lock(state_->mutex);
+    const MutexLock lock(state_->mutex);
     return !state_->unlisted_files.empty();
 }
 
 void ShardStore::remove_unlisted() {
     {
-        const std::lock_guard lock(state_->mutex);
+        const MutexLock lock(state_->mutex);
         for (std::string& name : std::exchange(state_->unlisted_files, {}))
             state_->directory->mark_unused(std::move(name));
     }
@@ -256,7 +257,7 @@ void ShardStore::remove_unlisted() {
 }
 
 std::vector<std::string> ShardStore::spilled_files() const {
-    const std::lock_guard writer_lock(state_->writer_mutex);
+    const MutexLock writer_lock(state_->writer_mutex);
     return state_->spilled_files();
 }
 

@@ -20,10 +20,10 @@ std::string StoreDirectory::path_of(std::string_view name) const {
     return str_cat(path_, "/", name);
 }
 
-std::shared_lock<std::shared_mutex> StoreDirectory::enter() {
+SharedLock StoreDirectory::enter() {
     // The first check keeps a stream of failing calls from starving abandon().
     if (!is_abandoned_) {
-        std::shared_lock lock(calls_mutex_);
+        SharedLock lock(calls_mutex_);
         if (!is_abandoned_) return lock;
     }
     fail(503, "already_closed_exception", "the shard replica in ", path_, " has been closed");
@@ -75,19 +75,19 @@ std::shared_ptr<void> StoreDirectory::reserve(uint64_t bytes) {
 }
 
 void StoreDirectory::mark_unused(std::string name) {
-    const std::lock_guard lock(unused_mutex_);
+    const MutexLock lock(unused_mutex_);
     unused_.push_back(std::move(name));
 }
 
 bool StoreDirectory::has_unused() const {
-    const std::lock_guard lock(unused_mutex_);
+    const MutexLock lock(unused_mutex_);
     return !unused_.empty();
 }
 
 void StoreDirectory::remove_unused() {
     std::vector<std::string> names;
     {
-        const std::lock_guard lock(unused_mutex_);
+        const MutexLock lock(unused_mutex_);
         names.swap(unused_);
     }
     for (const std::string& name : names) {
@@ -101,7 +101,7 @@ void StoreDirectory::remove_unused() {
 
 void StoreDirectory::abandon() {
     is_abandoned_ = true;
-    const std::lock_guard wait_for_calls(calls_mutex_);
+    const ExclusiveLock wait_for_calls(calls_mutex_);
 }
 
 }  // namespace sandstore::search

@@ -4,13 +4,12 @@
 #include <atomic>
 #include <cstdint>
 #include <memory>
-#include <mutex>
 #include <optional>
-#include <shared_mutex>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "runtime/thread_mutex.h"
 #include "search/base/file_system.h"
 
 namespace sandstore::search {
@@ -37,16 +36,16 @@ class StoreDirectory {
     void abandon();
 
  private:
-    std::shared_lock<std::shared_mutex> enter();
+    SharedLock enter() RETURNS_SHARED_LOCK(calls_mutex_);
     void create();
 
     FileSystem& files_;
     const std::string path_;
-    std::shared_mutex calls_mutex_;  // Shared by the calls in progress.
+    SharedMutex calls_mutex_;  // Shared by the calls in progress.
     std::atomic<bool> is_abandoned_ = false;
     std::atomic<bool> is_created_ = false;
-    mutable std::mutex unused_mutex_;
-    std::vector<std::string> unused_;
+    mutable ThreadMutex unused_mutex_;
+    std::vector<std::string> unused_ GUARDED_BY(unused_mutex_);
 };
 
 // What a commit records about a segment file or a deletes file.

@@ -66,9 +66,11 @@ ShardStore::State::State(FileSystem& files, BlockCache& block_cache, std::string
 }
 
 std::optional<ShardStore::State::Found> ShardStore::State::find(std::string_view id, bool wants_record) const {
-    std::unique_lock lock(mutex);
+    MutexLock lock(mutex);
     const std::shared_ptr<const View> current = view;
-    const auto find_buffered = [&] { return current->buffer == nullptr ? nullptr : current->buffer->find(id); };
+    const auto find_buffered = [&]() REQUIRES(mutex) {
+        return current->buffer == nullptr ? nullptr : current->buffer->find(id);
+    };
     const WriteBuffer::Document* buffered = find_buffered();
     Found found;
     if (buffered == nullptr) {
@@ -91,7 +93,7 @@ std::optional<ShardStore::State::Found> ShardStore::State::find(std::string_view
 }
 
 std::shared_ptr<const Commit> ShardStore::State::last_commit() const {
-    const std::lock_guard lock(mutex);
+    const MutexLock lock(mutex);
     return committed;
 }
 
@@ -110,7 +112,7 @@ std::optional<MergeRange> ShardStore::State::next_merge(const MergeSpace& space)
 }
 
 bool ShardStore::State::pins_merged_files() const {
-    const std::lock_guard lock(mutex);
+    const MutexLock lock(mutex);
     return !merged_file_.expired();
 }
 
@@ -161,11 +163,11 @@ ShardSegment ShardStore::State::merge_into(PagedWriter out, std::span<const Shar
 
 // Turns the write buffer into a segment in memory, and merges small ones there.
 void ShardStore::State::seal_buffer() {
-    const size_t files = count_file_segments(view->segments);
-    std::vector<ShardSegment> segments = view->segments;
-    if (view->buffer != nullptr && view->buffer->live_count() > 0) {
+    const size_t files = count_file_segments(own_view()->segments);
+    std::vector<ShardSegment> segments = own_view()->segments;
+    if (own_view()->buffer != nullptr && own_view()->buffer->live_count() > 0) {
         PagedWriter out;
-        std::shared_ptr<const LiveDocs> live = view->buffer->write(options, segments, &out);
+        std::shared_ptr<const LiveDocs> live = own_view()->buffer->write(options, segments, &out);
         segments.push_back({std::make_shared<SegmentReader>(out.finish_and_open(cache)), std::move(live), 0});
     }
     const auto is_empty = [](const ShardSegment& segment) { return segment.live_count() == 0; };
@@ -176,8 +178,8 @@ void ShardStore::State::seal_buffer() {
         range->first += files;
         replace_segments(segments, *range, merge_into({}, std::span(segments).subspan(range->first, range->count)));
     }
-    const std::shared_ptr<View> old = view;  // Frees the buffer after the mutex is released.
-    const std::lock_guard lock(mutex);
+    const std::shared_ptr<View> old = own_view();  // Frees the buffer after the mutex is released.
+    const MutexLock lock(mutex);
     replace_view(std::move(segments), nullptr);
 }
 
@@ -195,7 +197,7 @@ std::shared_ptr<const StoreFile> ShardStore::State::new_deletes_file(const Shard
 bool ShardStore::State::is_commit_file_unchanged() {
     try {
         const std::optional<std::string> bytes = read_commit_file(*directory, directory->list());
-        return committed == nullptr ? !bytes : bytes == committed->record.encode();
+        return own_committed() == nullptr ? !bytes : bytes == own_committed()->record.encode();
     } catch (const Error&) {
         return false;
     }
@@ -213,7 +215,7 @@ void ShardStore::State::write_commit(const std::shared_ptr<Commit>& commit, std:
         throw;
     }
     doubtful_commits_.clear();
-    const std::lock_guard lock(mutex);
+    const MutexLock lock(mutex);
     committed = commit;
     replace_view(std::move(segments), std::move(buffer));
     // The same documents in other segments. Otherwise the old segments stay in use until the next refresh.
@@ -222,27 +224,28 @@ void ShardStore::State::write_commit(const std::shared_ptr<Commit>& commit, std:
 
 // Writes the buffer and the segments in memory to one file. Returns a segment without a reader if they are empty.
 ShardSegment ShardStore::State::write_from_memory() {
-    const size_t files = count_file_segments(view->segments);
+    const size_t files = count_file_segments(own_view()->segments);
     // In a bulk load, all new documents are in the buffer, which then goes to its file without a copy in memory.
-    const std::shared_ptr<WriteBuffer> buffer = view->buffer;
-    if (buffer != nullptr && buffer->live_count() == buffer->doc_count() && view->segments.size() == files) {
+    const std::shared_ptr<WriteBuffer> buffer = own_view()->buffer;
+    if (buffer != nullptr && buffer->live_count() == buffer->doc_count() && own_view()->segments.size() == files) {
         PagedWriter out(new_file(FileRecord::Kind::kSegment));
-        buffer->write(options, view->segments, &out);
+        buffer->write(options, own_view()->segments, &out);
         return {std::make_shared<SegmentReader>(out.finish_and_open(cache)), nullptr, 0};
     }
     seal_buffer();
-    if (view->segments.size() == files) return {};
-    return merge_into(PagedWriter(new_file(FileRecord::Kind::kSegment)), std::span(view->segments).subspan(files));
+    if (own_view()->segments.size() == files) return {};
+    return merge_into(PagedWriter(new_file(FileRecord::Kind::kSegment)),
+                      std::span(own_view()->segments).subspan(files));
 }
 
 void ShardStore::State::spill() {
     const ShardSegment written = write_from_memory();
-    std::vector<ShardSegment> segments = view->segments;
+    std::vector<ShardSegment> segments = own_view()->segments;
     const size_t files = count_file_segments(segments);
     replace_segments(segments, {files, segments.size() - files}, written);
     {
-        const std::shared_ptr<View> old = view;  // Frees the buffer after the mutex is released.
-        const std::lock_guard lock(mutex);
+        const std::shared_ptr<View> old = own_view();  // Frees the buffer after the mutex is released.
+        const MutexLock lock(mutex);
         replace_view(std::move(segments), nullptr);
         if (!has_invisible_writes) visible = snapshot();
     }
@@ -251,36 +254,36 @@ void ShardStore::State::spill() {
 
 // Until the next refresh, which may never come, searches need the segments in memory that the last one saw.
 void ShardStore::State::spill_visible() {
-    const std::shared_ptr<const ShardReader> old = visible;
+    const std::shared_ptr<const ShardReader> old = own_visible();
     const size_t files = count_file_segments(old->segments());
     if (files == old->segments().size()) return;
     std::vector<ShardSegment> segments(old->segments().begin(), old->segments().end());
     replace_segments(segments, {files, segments.size() - files},
                      merge_into(PagedWriter(new_file(FileRecord::Kind::kSegment)), old->segments().subspan(files)));
-    const std::lock_guard lock(mutex);
+    const MutexLock lock(mutex);
     visible = std::make_shared<ShardReader>(std::move(segments), cache.new_owner());
 }
 
 std::vector<std::string> ShardStore::State::spilled_files() const {
     std::vector<std::string> names;
     if (!doubtful_commits_.empty()) return names;
-    const size_t files = count_file_segments(view->segments);
-    for (size_t i = committed == nullptr ? 0 : committed->segments.size(); i < files; ++i) {
-        names.push_back(view->segments[i].reader->file().file()->record.name());
+    const size_t files = count_file_segments(own_view()->segments);
+    for (size_t i = own_committed() == nullptr ? 0 : own_committed()->segments.size(); i < files; ++i) {
+        names.push_back(own_view()->segments[i].reader->file().file()->record.name());
     }
     return names;
 }
 
 void ShardStore::State::commit(std::string_view user_data) {
-    const size_t kept = committed == nullptr ? 0 : committed->segments.size();
-    const size_t files = count_file_segments(view->segments);
+    const size_t kept = own_committed() == nullptr ? 0 : own_committed()->segments.size();
+    const size_t files = count_file_segments(own_view()->segments);
     auto next = std::make_shared<Commit>();
     next->record.user_data = user_data;
     for (size_t i = 0; i < files; ++i) {
-        const ShardSegment& segment = view->segments[i];
+        const ShardSegment& segment = own_view()->segments[i];
         if (segment.live_count() == 0 && !is_merging_) continue;
-        const bool is_unchanged = i < kept && segment.live_count() == committed->segments[i].live_count();
-        next->add(segment, is_unchanged ? committed->deletes_files[i] : new_deletes_file(segment));
+        const bool is_unchanged = i < kept && segment.live_count() == own_committed()->segments[i].live_count();
+        next->add(segment, is_unchanged ? own_committed()->deletes_files[i] : new_deletes_file(segment));
     }
     if (const ShardSegment written = write_from_memory(); written.reader != nullptr) next->add(written, nullptr);
     write_commit(next, next->segments, nullptr);
@@ -289,7 +292,7 @@ void ShardStore::State::commit(std::string_view user_data) {
 bool ShardStore::State::run_merges(const std::function<void()>& work) {
     const auto set_merging = [this](bool is_merging) {
         directory->remove_unused();
-        const std::lock_guard lock(writer_mutex);
+        const MutexLock lock(writer_mutex);
         is_merging_ = is_merging;
     };
     set_merging(true);
@@ -324,22 +327,22 @@ void ShardStore::State::merge_files(MergeRange range, const IsCancelled& is_canc
     const std::shared_ptr<void> space = directory->reserve(live_bytes);
     ShardSegment merged = merge_into(PagedWriter(new_file(FileRecord::Kind::kSegment)), inputs, is_cancelled);
 
-    const std::lock_guard writer_lock(writer_mutex);
+    const MutexLock writer_lock(writer_mutex);
     auto next = std::make_shared<Commit>();
-    next->record.user_data = committed->record.user_data;
-    merged.live = deletes_since_merge(inputs, std::span(committed->segments).subspan(range.first, range.count));
-    for (size_t i = 0; i < committed->segments.size(); ++i) {
+    next->record.user_data = own_committed()->record.user_data;
+    merged.live = deletes_since_merge(inputs, std::span(own_committed()->segments).subspan(range.first, range.count));
+    for (size_t i = 0; i < own_committed()->segments.size(); ++i) {
         if (i < range.first || i >= range.first + range.count) {
-            next->add(committed->segments[i], committed->deletes_files[i]);
+            next->add(own_committed()->segments[i], own_committed()->deletes_files[i]);
         } else if (i == range.first && merged.reader != nullptr) {
             next->add(merged, new_deletes_file(merged));
         }
     }
-    std::vector<ShardSegment> segments = view->segments;
+    std::vector<ShardSegment> segments = own_view()->segments;
     merged.live = deletes_since_merge(inputs, std::span(segments).subspan(range.first, range.count));
     replace_segments(segments, range, merged);
-    write_commit(next, std::move(segments), view->buffer);
-    const std::lock_guard lock(mutex);
+    write_commit(next, std::move(segments), own_view()->buffer);
+    const MutexLock lock(mutex);
     ++merge_count;
     merged_file_ = inputs.front().reader->file().file();
 }

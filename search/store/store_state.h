@@ -4,9 +4,9 @@
 
 #include <atomic>
 #include <memory>
-#include <mutex>
 #include <vector>
 
+#include "runtime/thread_mutex.h"
 #include "search/store/commit.h"
 #include "search/store/merge_policy.h"
 #include "search/store/shard_store.h"
@@ -47,53 +47,59 @@ class ShardStore::State {
     std::optional<MergeRange> next_merge(const MergeSpace& space) const;
     bool pins_merged_files() const;
 
-    // These need writer_mutex and mutex.
-    void remove(const Found& found, std::string_view id);
-    void replace_view(std::vector<ShardSegment> segments, std::shared_ptr<WriteBuffer> buffer);
-    std::shared_ptr<const ShardReader> snapshot();
+    void remove(const Found& found, std::string_view id) REQUIRES(writer_mutex, mutex);
+    void replace_view(std::vector<ShardSegment> segments, std::shared_ptr<WriteBuffer> buffer)
+        REQUIRES(writer_mutex, mutex);
+    std::shared_ptr<const ShardReader> snapshot() REQUIRES(writer_mutex, mutex);
 
-    // These need writer_mutex.
-    void seal_buffer();
-    void spill();
-    void commit(std::string_view user_data);
-    std::vector<std::string> spilled_files() const;
+    void seal_buffer() REQUIRES(writer_mutex);
+    void spill() REQUIRES(writer_mutex);
+    void commit(std::string_view user_data) REQUIRES(writer_mutex);
+    std::vector<std::string> spilled_files() const REQUIRES(writer_mutex);
 
-    // Needs merge_mutex. Runs `work`, which calls merge_files(), and returns false if that was cancelled.
-    bool run_merges(const std::function<void()>& work);
-    void merge_files(MergeRange range, const IsCancelled& is_cancelled);
+    // Runs `work`, which calls merge_files(), and returns false if that was cancelled.
+    bool run_merges(const std::function<void()>& work) REQUIRES(merge_mutex);
+    void merge_files(MergeRange range, const IsCancelled& is_cancelled) REQUIRES(merge_mutex);
+
+    // How the writer reads the members of the same names without taking `mutex`.
+    const std::shared_ptr<View>& own_view() const READS_UNDER(writer_mutex) { return view; }
+    const std::shared_ptr<const ShardReader>& own_visible() const READS_UNDER(writer_mutex) { return visible; }
+    const std::shared_ptr<const Commit>& own_committed() const READS_UNDER(writer_mutex) { return committed; }
+    bool has_own_invisible_writes() const READS_UNDER(writer_mutex) { return has_invisible_writes; }
 
     BlockCache& cache;
     const StoreOptions options;
     const std::shared_ptr<StoreDirectory> directory;
     std::atomic<bool> is_abandoned = false;
 
-    std::mutex merge_mutex;
-    mutable std::mutex writer_mutex;
+    ThreadMutex merge_mutex;  // Guards no field: one merge runs at a time.
+    mutable ThreadMutex writer_mutex;
     // Never held during disk operations. Changing the members below takes this and writer_mutex; reading takes either.
-    mutable std::mutex mutex;
-    std::shared_ptr<View> view;
-    std::shared_ptr<const ShardReader> visible;
-    std::shared_ptr<const Commit> committed;  // Null before the first commit.
-    bool has_invisible_writes = false;
-    uint64_t merge_count = 0;
-    std::vector<std::string> unlisted_files;  // Guarded by `mutex` alone.
+    mutable ThreadMutex mutex;
+    std::shared_ptr<View> view GUARDED_BY(mutex);
+    std::shared_ptr<const ShardReader> visible GUARDED_BY(mutex);
+    std::shared_ptr<const Commit> committed GUARDED_BY(mutex);  // Null before the first commit.
+    bool has_invisible_writes GUARDED_BY(mutex) = false;
+    uint64_t merge_count GUARDED_BY(mutex) = 0;
+    std::vector<std::string> unlisted_files GUARDED_BY(mutex);  // Changes without writer_mutex.
 
  private:
     std::shared_ptr<StoreFile> new_file(FileRecord::Kind kind);
     std::shared_ptr<const StoreFile> new_deletes_file(const ShardSegment& segment);
     ShardSegment merge_into(PagedWriter out, std::span<const ShardSegment> inputs,
                             const IsCancelled& is_cancelled = {});
-    ShardSegment write_from_memory();
-    void spill_visible();
+    ShardSegment write_from_memory() REQUIRES(writer_mutex);
+    void spill_visible() REQUIRES(writer_mutex);
     void write_commit(const std::shared_ptr<Commit>& commit, std::vector<ShardSegment> segments,
-                      std::shared_ptr<WriteBuffer> buffer);
-    bool is_commit_file_unchanged();
+                      std::shared_ptr<WriteBuffer> buffer) REQUIRES(writer_mutex);
+    bool is_commit_file_unchanged() REQUIRES(writer_mutex);
 
     std::atomic<uint64_t> next_file_number_ = 1;
-    // Guarded by writer_mutex.
-    std::weak_ptr<const StoreFile> merged_file_;  // An input of the last merge. Under `mutex`.
-    bool is_merging_ = false;  // While it is set, commits only append segments, so a merge's indexes stay valid.
-    std::vector<std::shared_ptr<const Commit>> doubtful_commits_;  // Failed, but possibly on disk; their files stay.
+    std::weak_ptr<const StoreFile> merged_file_ GUARDED_BY(mutex);  // An input of the last merge.
+    // While it is set, commits only append segments, so a merge's indexes stay valid.
+    bool is_merging_ GUARDED_BY(writer_mutex) = false;
+    // Commits that failed, but may be on disk. Their files stay.
+    std::vector<std::shared_ptr<const Commit>> doubtful_commits_ GUARDED_BY(writer_mutex);
 };
 
 }  // namespace sandstore::search

@@ -5,9 +5,9 @@
 #include <charconv>
 #include <cstdlib>
 #include <map>
-#include <mutex>
 
 #include "runtime/check.h"
+#include "runtime/thread_mutex.h"
 #include "search/base/error.h"
 #include "search/time/calendar.h"
 #include "search/time/tzif.h"
@@ -115,14 +115,17 @@ std::optional<TimeZone> TimeZone::find(std::string_view name) {
     }
 
     // Only names of the database enter the cache, which bounds it.
-    static std::mutex mutex;
-    static auto& loaded = *new std::map<std::string, Rules, std::less<>>();
-    const std::lock_guard lock(mutex);
-    auto found = loaded.find(name);
-    if (found == loaded.end()) {
+    struct Loaded {
+        ThreadMutex mutex;
+        std::map<std::string, Rules, std::less<>> zones GUARDED_BY(mutex);
+    };
+    static Loaded* const loaded = new Loaded;  // Threads may outlive static objects.
+    const MutexLock lock(loaded->mutex);
+    auto found = loaded->zones.find(name);
+    if (found == loaded->zones.end()) {
         const std::string_view data = embedded_zone(name);
         if (data.empty()) return std::nullopt;
-        found = loaded.emplace(name, Rules{std::string(name), read_tzif(data, kZoneLastListedYear)}).first;
+        found = loaded->zones.emplace(name, Rules{std::string(name), read_tzif(data, kZoneLastListedYear)}).first;
     }
     TimeZone zone;
     zone.rules_ = &found->second;

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "messages/buckets.pb.h"
+#include "runtime/task_owner.h"
 #include "services/cluster/error.h"
 #include "services/cluster/group_client.h"
 #include "services/cluster/local_reads.h"
@@ -37,9 +38,9 @@ struct Location {
     bool can_recover = false;
 };
 
-class Router final : public AsyncClock {
+class Router final : public AsyncClock, public TaskOwner {
  public:
-    explicit Router(World world) : world_(std::move(world)), local_reads_(world_.dispatcher) {}
+    explicit Router(World world) : TaskOwner("Router"), world_(std::move(world)), local_reads_(world_.dispatcher) {}
 
     const World& world() const { return world_; }
     uint64_t now_us() const override { return world_.dispatcher.now_us(); }

@@ -2,14 +2,15 @@
 // empty. All rows of one change must be in the table's first range. Tasks throw Error.
 #pragma once
 
+#include "runtime/task_owner.h"
 #include "services/cluster/router.h"
 
 namespace sandstore::cluster {
 
-class Rows {
+class Rows : public TaskOwner {
  public:
     // `router` must outlive this, and this its tasks.
-    Rows(Router& router, std::string table) : router_(router), table_(std::move(table)) {}
+    Rows(Router& router, std::string table) : TaskOwner("Rows"), router_(router), table_(std::move(table)) {}
 
     Router& router() const { return router_; }
     Task<pb::TableRow> get(std::string key) const;  // Its version is 0 if there is none.

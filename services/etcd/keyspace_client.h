@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 
+#include "runtime/task_owner.h"
 #include "services/cluster/router.h"
 #include "services/etcd/error.h"
 
@@ -16,14 +17,18 @@ using Etcd = pb::Etcd;
 uint64_t member_id_of(std::string_view node_id);
 
 // It must outlive the tasks that it returns. They throw Error, and return the keyspace's refusals in their results.
-class KeyspaceClient {
+class KeyspaceClient : public TaskOwner {
  public:
     static constexpr uint64_t kTimeoutUs = 7'000'000;  // Of one call; etcd's default.
     using Guard = cluster::Retries::Guard;
 
     // Changes carry the `limits`, unless these have no quota.
     explicit KeyspaceClient(cluster::Router& router, pb::ChangeKeyspace::Limits limits = {})
-        : router_(router), world_(router.world()), limits_(std::move(limits)), local_reads_(world_.dispatcher) {}
+        : TaskOwner("KeyspaceClient"),
+          router_(router),
+          world_(router.world()),
+          limits_(std::move(limits)),
+          local_reads_(world_.dispatcher) {}
 
     // After the error kTimedOut the change may or may not have been applied. After any other, it was not.
     Task<pb::KeyspaceResult> change(pb::ChangeKeyspace request, Guard guard = nullptr);

@@ -29,7 +29,7 @@ void add_chunk(Message reply, pb::StoredBlob* stored) {
 }  // namespace
 
 ChunkWriter::ChunkWriter(ObjectStore& store, std::string_view table)
-    : router_(store.router()), directory_(blob_directory(table)) {}
+    : TaskOwner("ChunkWriter"), router_(store.router()), directory_(blob_directory(table)) {}
 
 Task<std::optional<ChunkWriter::Place>> ChunkWriter::take_place(uint64_t bytes, pb::Acknowledge acknowledge) {
     // Between distant nodes, small chunks of any size share the prefetched placements.

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "runtime/task_owner.h"
 #include "services/objects/router.h"
 
 namespace sandstore::s3 {
@@ -14,7 +15,7 @@ namespace sandstore::s3 {
 class ObjectStore;
 
 // It keeps placements for later chunks, so it is meant to live for about a second. It must outlive its tasks.
-class ChunkWriter {
+class ChunkWriter : public TaskOwner {
  public:
     ChunkWriter(ObjectStore& store, std::string_view table);
 

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "actors/objects/object_keys.h"
+#include "runtime/task_owner.h"
 #include "services/objects/blob_blocks.h"
 #include "services/objects/blob_cache.h"
 #include "services/objects/blob_locator.h"
@@ -30,12 +31,13 @@ struct StoreOptions {
 // Makes all ranges of a bucket refuse the steps and the blocks of earlier epochs. Throws Error.
 Task<> seal_ranges(Router& router, std::string table, uint64_t epoch);
 
-class ObjectStore {
+class ObjectStore : public TaskOwner {
  public:
     using List = pb::ReadObjects::List;
 
     ObjectStore(World world, StoreOptions options)
-        : options_(options),
+        : TaskOwner("ObjectStore"),
+          options_(options),
           router_(std::move(world)),
           buckets_(router_),
           quotas_(router_, buckets_),

@@ -56,7 +56,7 @@ AccessLog::AccessLog(Dispatcher& dispatcher, LogFile::Options options)
 }
 
 void AccessLog::add(RequestPointer request) {
-    std::unique_lock lock(mutex_);
+    MutexLock lock(mutex_);
     const bool is_full = waiting_bytes_ >= kQueuedRecordBytesMax;
     if (is_full) {
         lost_.add();
@@ -86,8 +86,8 @@ void AccessLog::write_waiting(const std::stop_token& stop) {
         }
         return !is_unwritable;
     };
-    std::unique_lock lock(mutex_);
-    while (has_waiting_.wait(lock, stop, [&] { return is_unwritable || !waiting_.empty(); })) {
+    MutexLock lock(mutex_);
+    while (has_waiting_.wait(lock, stop, [&]() REQUIRES(mutex_) { return is_unwritable || !waiting_.empty(); })) {
         has_waiting_.wait_for(lock, stop, is_unwritable ? kAccessLogRetryPause : kAccessLogBatchPause,
                               [] { return false; });
         if (batch.empty()) {

@@ -5,13 +5,13 @@
 #include <condition_variable>
 #include <cstdint>
 #include <deque>
-#include <mutex>
 #include <string>
 #include <string_view>
 #include <thread>
 
 #include "runtime/dispatcher.h"
 #include "runtime/log_file.h"
+#include "runtime/thread_mutex.h"
 #include "services/requests/logged_request.h"
 
 namespace sandstore::requests {
@@ -41,11 +41,11 @@ class AccessLog {
     bool is_failing_ = false;
     LogFile file_;  // Only the writer uses it.
 
-    std::mutex mutex_;  // For all below.
+    ThreadMutex mutex_;
     std::condition_variable_any has_waiting_;
-    std::deque<RequestPointer> waiting_;
-    size_t waiting_bytes_ = 0;
-    std::string problem_;
+    std::deque<RequestPointer> waiting_ GUARDED_BY(mutex_);
+    size_t waiting_bytes_ GUARDED_BY(mutex_) = 0;
+    std::string problem_ GUARDED_BY(mutex_);
     std::jthread writer_;
 };
 

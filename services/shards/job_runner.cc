@@ -246,7 +246,7 @@ void JobRunner::run_on_shard(Shard* shard, Turn* turn) {
 void JobRunner::limit_recent_values(int64_t wall_ms) {
     const uint64_t bytes_max = indexing_memory_->recent_bytes_max();
     if (indexing_memory_->recent_bytes() <= bytes_max) return;
-    std::unique_lock lock(mutex_);
+    MutexLock lock(mutex_);
     const auto shards = shards_;
     lock.unlock();
     Shard::RecentAges ages{RecentValues::kAgeMinMs, RecentValues::kAgeMinMs};
@@ -260,7 +260,7 @@ void JobRunner::limit_recent_values(int64_t wall_ms) {
 }
 
 std::shared_ptr<Shard> JobRunner::find(uint32_t group) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     const auto shard = shards_.find(group);
     return shard == shards_.end() ? nullptr : shard->second;
 }
@@ -268,7 +268,7 @@ std::shared_ptr<Shard> JobRunner::find(uint32_t group) {
 void JobRunner::open(uint32_t group) {
     auto shard =
         std::make_shared<Shard>(files_, cache_, ReplicaFiles(files_, group).path(), options_, *indexing_memory_);
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     shards_[group] = std::move(shard);
 }
 
@@ -277,7 +277,7 @@ void JobRunner::close(uint32_t group) {
     if (shard == nullptr) return;
     shard->store().abandon();
     {
-        const std::lock_guard lock(mutex_);
+        const MutexLock lock(mutex_);
         shards_.erase(group);
     }
     // The next opening would keep these files, and a batch that keeps failing would fill the disk with them.

@@ -5,9 +5,9 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <mutex>
 
 #include "runtime/message.h"
+#include "runtime/thread_mutex.h"
 #include "search/store/block_cache.h"
 #include "search/store/store_options.h"
 #include "services/shards/disk_file_system.h"
@@ -57,8 +57,8 @@ class JobRunner {
     BlockCache cache_;
     const StoreOptions options_;
     const std::unique_ptr<IndexingMemory> indexing_memory_;
-    std::mutex mutex_;
-    std::map<uint32_t, std::shared_ptr<Shard>> shards_;
+    ThreadMutex mutex_;
+    std::map<uint32_t, std::shared_ptr<Shard>> shards_ GUARDED_BY(mutex_);
 };
 
 }  // namespace sandstore::search

@@ -6,6 +6,7 @@
 #include <iterator>
 #include <utility>
 
+#include "messages/envelope.pb.h"
 #include "runtime/event_runtime.h"
 #include "search/base/error.h"
 #include "search/shard/operations.h"
@@ -27,7 +28,7 @@ SegmentScrubber::SegmentScrubber(event_base* base, Dispatcher& dispatcher, DiskF
 
 SegmentScrubber::~SegmentScrubber() {
     {
-        const std::lock_guard lock(mutex_);
+        const MutexLock lock(mutex_);
         is_stopping_ = true;
     }
     stopped_.notify_all();
@@ -35,18 +36,23 @@ SegmentScrubber::~SegmentScrubber() {
 }
 
 void SegmentScrubber::set_rate(ScrubRate rate) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     rate_ = rate;
     unmeasured_turns_ = 0;
+}
+
+ScrubRate SegmentScrubber::rate() {
+    const MutexLock lock(mutex_);
+    return rate_;
 }
 
 void SegmentScrubber::add(uint32_t group) {
     groups_.insert(group);
     unmeasured_turns_ /= 2;  // Soon, if many are added.
-    if (is_running_ || rate_.bytes_per_s == 0) return;
+    if (is_running_ || rate().bytes_per_s == 0) return;
     is_running_ = true;
     // The other replicas of a starting node open during the pause, and can then be chosen first.
-    const auto rest = [this, bytes = rate_.bytes_per_s] {
+    const auto rest = [this, bytes = rate().bytes_per_s] {
         try {
             resumed_at_ = std::chrono::steady_clock::now();
             pause(bytes);
@@ -65,7 +71,7 @@ void SegmentScrubber::scrub_next() {
                                   : groups_.upper_bound(group_);
     group_ = next == groups_.end() ? *groups_.begin() : *next;
     std::vector<uint32_t> to_measure;
-    if (rate_.automatic && unmeasured_turns_-- == 0) {
+    if (rate().automatic && unmeasured_turns_-- == 0) {
         to_measure.assign(groups_.begin(), groups_.end());
         unmeasured_turns_ = groups_.size() - 1;
     }
@@ -125,9 +131,10 @@ pb::DiskReply SegmentScrubber::read_slowly(const pb::DiskRequest& request, const
 
 // Waits as long as `bytes` take at the scrub rate, less what the last read took. Throws when the node stops.
 void SegmentScrubber::pause(uint64_t bytes) {
-    std::unique_lock lock(mutex_);
+    MutexLock lock(mutex_);
     const uint64_t delay_us = std::max<uint64_t>(bytes * 1'000'000 / rate_.bytes_per_s_for(pass_bytes_), 1'000);
-    if (stopped_.wait_until(lock, resumed_at_ + std::chrono::microseconds(delay_us), [this] { return is_stopping_; }))
+    if (stopped_.wait_until(lock, resumed_at_ + std::chrono::microseconds(delay_us),
+                            [this]() REQUIRES(mutex_) { return is_stopping_; }))
         fail(503, kIoFailure, "the node is stopping");
     resumed_at_ = std::chrono::steady_clock::now();
 }

@@ -6,13 +6,12 @@
 #pragma once
 
 #include <chrono>
-#include <condition_variable>
 #include <cstdint>
-#include <mutex>
 #include <set>
 #include <vector>
 
 #include "actors/log/scrub_rate.h"
+#include "runtime/thread_mutex.h"
 #include "services/shards/disk_file_system.h"
 #include "services/shards/worker_pool.h"
 
@@ -34,6 +33,7 @@ class SegmentScrubber {
     void remove(uint32_t group) { groups_.erase(group); }
 
  private:
+    ScrubRate rate();
     void scrub_next();
     void ask_to_verify(uint32_t group);
     // These run on the worker.
@@ -54,10 +54,10 @@ class SegmentScrubber {
     uint64_t pass_bytes_ = 0;                           // Of all replicas, as the rate counts them.
     std::chrono::steady_clock::time_point resumed_at_;  // When the last pause ended.
 
-    std::mutex mutex_;
-    std::condition_variable stopped_;
-    bool is_stopping_ = false;
-    ScrubRate rate_;   // Only the loop changes it.
+    ThreadMutex mutex_;
+    ThreadCondition stopped_;
+    bool is_stopping_ GUARDED_BY(mutex_) = false;
+    ScrubRate rate_ GUARDED_BY(mutex_);
     WorkerPool pool_;  // Its own, because the worker sleeps most of the time.
 };
 

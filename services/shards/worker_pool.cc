@@ -11,6 +11,7 @@
 
 #include "runtime/check.h"
 #include "runtime/loop_scheduler.h"
+#include "runtime/thread_mutex.h"
 #include "search/base/json_memory.h"
 
 namespace sandstore::search {
@@ -22,16 +23,24 @@ constexpr int kBackgroundNiceness = 7;
 
 // What a task shares with the worker that runs its function.
 struct Borrowed {
-    std::mutex mutex;  // Held while the function runs.
-    const std::function<void()>* work = nullptr;
-    std::exception_ptr failure;
+    ThreadMutex mutex;  // Held while the function runs.
+    const std::function<void()>* work GUARDED_BY(mutex) = nullptr;
+    std::exception_ptr failure GUARDED_BY(mutex);
 };
 
 // Takes the function back when its task ends.
 struct Lender {
+    explicit Lender(const std::function<void()>& work) {
+        const MutexLock lock(borrowed->mutex);
+        borrowed->work = &work;
+    }
     ~Lender() {
-        const std::lock_guard lock(borrowed->mutex);
+        const MutexLock lock(borrowed->mutex);
         borrowed->work = nullptr;
+    }
+    std::exception_ptr take_failure() const {
+        const MutexLock lock(borrowed->mutex);
+        return std::exchange(borrowed->failure, nullptr);
     }
     std::shared_ptr<Borrowed> borrowed = std::make_shared<Borrowed>();
 };
@@ -53,27 +62,28 @@ WorkerPool::~WorkerPool() {
 }
 
 void WorkerPool::stop() {
-    {
-        const std::lock_guard lock(mutex_);
-        is_stopping_ = true;
-    }
+    std::vector<std::thread> threads;
+    MutexLock lock(mutex_);
+    is_stopping_ = true;
     for (Queue& queue : queues_) {
-        for (std::condition_variable& waker : queue.wakers) waker.notify_one();
+        for (ThreadCondition& waker : queue.wakers) waker.notify_one();
+        for (std::thread& thread : std::exchange(queue.threads, {})) threads.push_back(std::move(thread));
     }
-    for (Queue& queue : queues_) {
-        for (std::thread& thread : queue.threads) thread.join();
-        queue.threads.clear();
-        queue.jobs.clear();
-    }
-    finished_.clear();
+    lock.unlock();
+    for (std::thread& thread : threads) thread.join();
+    // The functions are destroyed without the lock, because a destructor of what they own may call post().
+    lock.lock();
+    const auto dropped = std::exchange(queues_, {});
+    const auto undelivered = std::exchange(finished_, {});
+    lock.unlock();
 }
 
 void WorkerPool::post(Lane lane, std::function<void()> work, std::function<void()> done) {
-    Queue& queue = queues_[static_cast<size_t>(lane)];
-    std::condition_variable* waker = nullptr;
+    ThreadCondition* waker = nullptr;
     {
-        const std::lock_guard lock(mutex_);
+        const MutexLock lock(mutex_);
         if (is_stopping_) return;
+        Queue& queue = queues_[static_cast<size_t>(lane)];
         queue.jobs.push_back({std::move(work), std::move(done)});
         const size_t threads_max = lane == Lane::kBackground ? threads_ / 2 + 1 : threads_;
         if (!queue.idle.empty()) {
@@ -88,10 +98,9 @@ void WorkerPool::post(Lane lane, std::function<void()> work, std::function<void(
 
 Task<> WorkerPool::run_for_task(const std::function<void()>& work) {
     if (wake_event_ == nullptr) co_return work();
-    const Lender lender;
-    lender.borrowed->work = &work;
+    const Lender lender(work);
     const auto call = [borrowed = lender.borrowed] {
-        const std::lock_guard lock(borrowed->mutex);
+        const MutexLock lock(borrowed->mutex);
         try {
             const JsonMemory memory(JsonMemory::Work::kRefusable);
             if (borrowed->work != nullptr) (*borrowed->work)();
@@ -103,17 +112,17 @@ Task<> WorkerPool::run_for_task(const std::function<void()>& work) {
     post(Lane::kRequests, call, [callback = finished.callback()] { callback(true); });
     co_await finished;
     co_await await_loop_turn();
-    if (lender.borrowed->failure) std::rethrow_exception(std::exchange(lender.borrowed->failure, nullptr));
+    if (const std::exception_ptr failure = lender.take_failure()) std::rethrow_exception(failure);
 }
 
-void WorkerPool::serve(Lane lane, std::condition_variable* waker) {
+void WorkerPool::serve(Lane lane, ThreadCondition* waker) {
     sigset_t signals;
     sigfillset(&signals);
     pthread_sigmask(SIG_BLOCK, &signals, nullptr);
     const int niceness = lane == Lane::kBackground ? kBackgroundNiceness : kForegroundNiceness;
     setpriority(PRIO_PROCESS, gettid(), getpriority(PRIO_PROCESS, gettid()) + niceness);
+    MutexLock lock(mutex_);
     Queue& queue = queues_[static_cast<size_t>(lane)];
-    std::unique_lock lock(mutex_);
     for (bool must_wake_loop = false;;) {
         while (!is_stopping_ && queue.jobs.empty()) {
             queue.idle.push_back(waker);
@@ -123,7 +132,8 @@ void WorkerPool::serve(Lane lane, std::condition_variable* waker) {
                 eventfd_write(wake_.number(), 1);
                 lock.lock();
             }
-            waker->wait(lock, [&] { return is_stopping_ || std::ranges::count(queue.idle, waker) == 0; });
+            waker->wait(lock,
+                        [&]() REQUIRES(mutex_) { return is_stopping_ || std::ranges::count(queue.idle, waker) == 0; });
         }
         if (is_stopping_) return;
         Job job = std::move(queue.jobs.front());
@@ -143,7 +153,7 @@ void WorkerPool::deliver() {
     eventfd_read(wake_.number(), &count);
     std::vector<std::function<void()>> finished;
     {
-        const std::lock_guard lock(mutex_);
+        const MutexLock lock(mutex_);
         finished.swap(finished_);
     }
     for (const std::function<void()>& done : finished) done();

@@ -3,12 +3,10 @@
 
 #include <array>
 #include <atomic>
-#include <condition_variable>
 #include <deque>
 #include <exception>
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <thread>
 #include <type_traits>
@@ -16,6 +14,7 @@
 
 #include "runtime/disk/disk_files.h"
 #include "runtime/task.h"
+#include "runtime/thread_mutex.h"
 
 struct event;
 struct event_base;
@@ -69,23 +68,23 @@ class WorkerPool {
     struct Queue {
         std::deque<Job> jobs;
         // The thread that has waited for the shortest time gets the next job: its CPU cache and malloc arena are warm.
-        std::vector<std::condition_variable*> idle;
-        std::deque<std::condition_variable> wakers;  // One for each thread.
+        std::vector<ThreadCondition*> idle;
+        std::deque<ThreadCondition> wakers;  // One for each thread.
         std::vector<std::thread> threads;
     };
 
     Task<> run_for_task(const std::function<void()>& work);
-    void serve(Lane lane, std::condition_variable* waker);
+    void serve(Lane lane, ThreadCondition* waker);
     void deliver();
 
     const size_t threads_;
     FileDescriptor wake_;  // An eventfd: `finished_` is not empty.
     event* wake_event_ = nullptr;
 
-    std::mutex mutex_;  // Guards all below.
-    std::array<Queue, 3> queues_;
-    std::vector<std::function<void()>> finished_;
-    bool is_stopping_ = false;
+    ThreadMutex mutex_;
+    std::array<Queue, 3> queues_ GUARDED_BY(mutex_);
+    std::vector<std::function<void()>> finished_ GUARDED_BY(mutex_);
+    bool is_stopping_ GUARDED_BY(mutex_) = false;
 };
 
 }  // namespace sandstore::search

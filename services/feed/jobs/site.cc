@@ -19,7 +19,11 @@ Json::Value json_in(const pb::TableRow& row) {
 }
 
 Site::Site(s3::ObjectStore& objects, SiteOptions given)
-    : store(objects), router(objects.router()), options(std::move(given)), rows(router, kFeedTable) {}
+    : TaskOwner("Site"),
+      store(objects),
+      router(objects.router()),
+      options(std::move(given)),
+      rows(router, kFeedTable) {}
 
 Task<Document> Site::get(std::string key) const {
     const pb::TableRow row = co_await rows.get(std::move(key));

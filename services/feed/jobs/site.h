@@ -14,6 +14,7 @@
 
 #include "net/curl/outside_call.h"
 #include "runtime/json/strict_json.h"
+#include "runtime/task_owner.h"
 #include "services/cluster/rows.h"
 #include "services/crypto/cluster_key.h"
 #include "services/feed/journal_client.h"
@@ -46,7 +47,7 @@ struct Document {
 using Documents = std::map<std::string, Document>;
 
 // Tasks throw cluster::Error. The store must outlive this, and this its tasks.
-class Site {
+class Site : public TaskOwner {
  public:
     Site(s3::ObjectStore& objects, SiteOptions given);
 

@@ -3,17 +3,17 @@
 #include <algorithm>
 #include <array>
 #include <bit>
-#include <condition_variable>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
 #include <deque>
-#include <mutex>
 #include <span>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
+
+#include "runtime/thread_mutex.h"
 
 namespace sandstore::s3 {
 namespace {
@@ -155,17 +155,6 @@ void hash_lanes([[maybe_unused]] Md5::Instructions instructions, std::span<Md5La
     for (const Md5Lane& lane : lanes) hash_one_lane(lane);
 }
 
-struct Md5Offers {
-    std::mutex mutex;
-    std::condition_variable hashed;
-    std::deque<Md5::Offer*> unclaimed;  // Oldest first. An upload has at most one.
-};
-
-Md5Offers& md5_offers() {
-    static Md5Offers offers;
-    return offers;
-}
-
 }  // namespace
 
 std::vector<Md5::Instructions> Md5::supported() {
@@ -208,32 +197,35 @@ std::string Md5::finish() {
     return {digest.data(), digest.size()};
 }
 
+ThreadMutex Md5::Offer::mutex_;
+ThreadCondition Md5::Offer::hashed_;
+std::deque<Md5::Offer*> Md5::Offer::unclaimed_;
+
 Md5::Offer::Offer(Md5* md5, std::string_view bytes) : md5_(*md5), blocks_(md5->split(bytes)) {
-    const std::lock_guard lock(md5_offers().mutex);
-    md5_offers().unclaimed.push_back(this);
+    const MutexLock lock(mutex_);
+    unclaimed_.push_back(this);
 }
 
 Md5::Offer::~Offer() {
-    std::unique_lock lock(md5_offers().mutex);
+    MutexLock lock(mutex_);
     withdraw(&lock);
 }
 
-bool Md5::Offer::withdraw(std::unique_lock<std::mutex>* lock) {
-    md5_offers().hashed.wait(*lock, [this] { return state_ != State::kHashing; });
+bool Md5::Offer::withdraw(MutexLock* lock) {
+    hashed_.wait(*lock, [this]() REQUIRES(mutex_) { return state_ != State::kHashing; });
     if (state_ == State::kHashed) return false;
-    md5_offers().unclaimed.erase(std::ranges::find(md5_offers().unclaimed, this));
+    unclaimed_.erase(std::ranges::find(unclaimed_, this));
     return true;
 }
 
 size_t Md5::Offer::take() {
-    Md5Offers& offers = md5_offers();
-    std::unique_lock lock(offers.mutex);
+    MutexLock lock(mutex_);
     if (!withdraw(&lock)) return 0;
     // Without vectors, the others would only make this job longer.
     const size_t lanes_max = md5_.instructions_ == Instructions::kPortable ? 1 : kLanes;
     std::array<Offer*, kLanes> claimed = {this};
     size_t count = 1;
-    std::erase_if(offers.unclaimed, [&](Offer* other) {
+    std::erase_if(unclaimed_, [&](Offer* other) {
         // The caller has chosen its thread by the length of its own bytes.
         if (count == lanes_max || other->blocks_.size() > 2 * blocks_.size()) return false;
         claimed[count++] = other;
@@ -248,7 +240,7 @@ size_t Md5::Offer::take() {
     hash_lanes(md5_.instructions_, std::span(lanes).first(count));
     lock.lock();
     for (size_t i = 0; i < count; ++i) claimed[i]->state_ = State::kHashed;
-    offers.hashed.notify_all();
+    hashed_.notify_all();
     return count;
 }
 

@@ -8,10 +8,12 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
-#include <mutex>
+#include <deque>
 #include <string>
 #include <string_view>
 #include <vector>
+
+#include "runtime/thread_mutex.h"
 
 namespace sandstore::s3 {
 
@@ -39,11 +41,16 @@ class Md5 {
         enum class State : uint8_t { kWaiting, kHashing, kHashed };
 
         // Waits while another thread is hashing the bytes. Returns whether they are still to be hashed.
-        bool withdraw(std::unique_lock<std::mutex>* lock);
+        bool withdraw(MutexLock* lock) REQUIRES(mutex_);
+
+        // All offers of the process share these.
+        static ThreadMutex mutex_;
+        static ThreadCondition hashed_;
+        static std::deque<Offer*> unclaimed_ GUARDED_BY(mutex_);  // Oldest first. An upload has at most one.
 
         Md5& md5_;
         std::string_view blocks_;
-        State state_ = State::kWaiting;  // Under the mutex of all offers.
+        State state_ GUARDED_BY(mutex_) = State::kWaiting;
     };
 
     Md5();

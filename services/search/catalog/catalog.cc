@@ -57,7 +57,7 @@ struct Catalog::Parts {
 };
 
 Catalog::Catalog(cluster::Router& router, Options options)
-    : parts_(std::make_unique<Parts>(router, std::move(options))) {}
+    : TaskOwner("Catalog"), parts_(std::make_unique<Parts>(router, std::move(options))) {}
 
 Catalog::~Catalog() = default;
 

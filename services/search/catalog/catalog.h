@@ -12,6 +12,7 @@
 #include <string>
 
 #include "runtime/task.h"
+#include "runtime/task_owner.h"
 #include "search/index/metadata.h"
 
 namespace sandstore::cluster {
@@ -20,7 +21,7 @@ class Router;
 
 namespace sandstore::search {
 
-class Catalog {
+class Catalog : public TaskOwner {
  public:
     struct Options {
         // Runs `job` on a worker thread and rethrows what it throws. The job owns all that it uses. Empty: inline.

@@ -115,7 +115,8 @@ ShardAnswer answer_of(const std::string& node, const Message& reply) {
 }  // namespace
 
 ShardClient::ShardClient(cluster::Router& router, MappingUpdater update_mapping)
-    : router_(router),
+    : TaskOwner("ShardClient"),
+      router_(router),
       update_mapping_(std::move(update_mapping)),
       nodes_(std::make_unique<NodeCaller>(router.world())) {}
 

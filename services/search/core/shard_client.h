@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "runtime/task.h"
+#include "runtime/task_owner.h"
 #include "search/shard/operations.h"
 
 namespace sandstore::cluster {
@@ -62,7 +63,7 @@ struct ShardWriteOutcome {
     uint32_t replicas = 0;             // The shard's reachable data replicas.
 };
 
-class ShardClient {
+class ShardClient : public TaskOwner {
  public:
     // Merges `mapping` into the index's definition and returns the newest definition. Throws Error or cluster::Error.
     using MappingUpdater = std::function<Task<IndexPointer>(IndexPointer index, std::string mapping)>;

@@ -48,7 +48,10 @@ Task<> store_reply(Task<EmbeddingReply> given, EmbeddingReply* reply) {
 }  // namespace
 
 Embeddings::Embeddings(const AsyncClock& clock, std::unique_ptr<EmbeddingServer> server, EmbeddingOptions options)
-    : clock_(clock), server_(std::move(server)), options_(with_spaced_prefixes(std::move(options))) {}
+    : TaskOwner("Embeddings"),
+      clock_(clock),
+      server_(std::move(server)),
+      options_(with_spaced_prefixes(std::move(options))) {}
 
 Task<EmbeddingReply> Embeddings::ask(std::vector<std::string> texts, Lane lane, uint64_t timeout_us) {
     const bool is_query = lane == Lane::kQueries;

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "runtime/async/waiting.h"
+#include "runtime/task_owner.h"
 #include "services/search/semantic/embedding_model.h"
 #include "services/search/semantic/embedding_server.h"
 
@@ -28,7 +29,7 @@ struct EmbeddingOptions {
     uint64_t timeout_us = 0;  // Of a query or a probe.
 };
 
-class Embeddings {
+class Embeddings : public TaskOwner {
  public:
     static constexpr size_t kFilesAtOnce = 2;
 

@@ -79,7 +79,7 @@ std::string task_id_of(const Json& record) {
     return str_cat(record.get("task").get("node").text(), ":", record.get("task").get("id").text());
 }
 
-TaskManager::TaskManager(Shared& shared) : shared_(shared), table_(shared.router) {
+TaskManager::TaskManager(Shared& shared) : TaskOwner("TaskManager"), shared_(shared), table_(shared.router) {
     shared.tasks = this;
 }
 

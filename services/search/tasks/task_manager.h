@@ -13,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "runtime/task_owner.h"
 #include "services/search/tasks/running_task.h"
 #include "services/search/tasks/task_table.h"
 
@@ -20,7 +21,7 @@ namespace sandstore::search {
 
 using TaskPointer = std::shared_ptr<RunningTask>;
 
-class TaskManager {
+class TaskManager : public TaskOwner {
  public:
     struct Control {
         bool cancels = false;
