@@ -239,6 +239,7 @@ void RaftNode::on_status_request(const Message& message, Context& context) {
     status.set_leader_id(role.leader_id());
     status.set_first_index(core_->first_index());
     status.set_last_index(core_->last_index());
+    status.set_last_term(core_->terms().last_term());
     status.set_commit_index(core_->commit_index());
     status.set_applied_index(applier_.applied_index());
     *status.mutable_voters() = members.configuration().voters();
