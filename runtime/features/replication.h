@@ -9,5 +9,6 @@ inline constexpr Level kSourceGuard = 15;      // A subscription can keep its di
 inline constexpr Level kFileOwnership = 15;    // A put can restore modes and owners, and journals record their changes.
 inline constexpr Level kMultipartStamps = 16;  // The stamp of a replica in parts names its ETag.
 inline constexpr Level kLineage = 16;          // Versions record their origin, and the replicas that they follow.
+inline constexpr Level kPairedBuckets = 16;    // Two sites take writes to a bucket, and versions record their ancestry.
 
 }  // namespace sandstore::feature
