@@ -84,14 +84,14 @@ Copier* ClusterTree::copier() {
 }
 
 TreeEntry ClusterTree::find(const std::string& path, bool follows) {
-    const auto turn = lock();
+    const MutexLock turn(mutex_);
     Result<pb::Attributes> found = client().stat(path, follows);
     if (found.code() == pb::STATUS_ENOENT || found.code() == pb::STATUS_ENOTDIR) return {};
     return remote_entry(value_or_throw(path, std::move(found)));
 }
 
 TreeEntry ClusterTree::describe(const std::string& path) {
-    const auto turn = lock();
+    const MutexLock turn(mutex_);
     return remote_entry(value_or_throw(path, client().stat(path)));
 }
 
@@ -138,7 +138,7 @@ StorageLocation ClusterTree::locate_inode(uint64_t inode, const std::function<bo
 }
 
 void ClusterTree::remove(const std::string& path, const TreeEntry& seen) {
-    const auto turn = lock();
+    const MutexLock turn(mutex_);
     // The directory's own trash would be lost with it.
     if (seen.is_directory() && trash_us_ != 0) return remove_with_contents(path);
     if (seen.is_directory()) return throw_if_failed(path, client().remove_directory(tidy_path(path)));
@@ -160,7 +160,7 @@ bool ClusterTree::remove_moved(const std::string& path, const TreeEntry& seen) {
         mutation.mutable_remove_file()->set_inode(seen.inode);
         set_moved(seen.is_file() ? seen.changed_ns / 1000 : 0, mutation.mutable_remove_file());
     }
-    auto turn = lock();
+    MutexLock turn(mutex_);
     const ClientStatus status(status_of_reply(call_cluster(client(), message_of(std::move(mutation)))));
     turn.unlock();
     if (status.code == pb::STATUS_INVALID_ARGUMENT)
@@ -189,7 +189,7 @@ void ClusterTree::rename(const std::string& from, const std::string& to, bool re
 }
 
 bool ClusterTree::is_locked(const std::string& path, uint64_t inode) {
-    const auto turn = lock();
+    const MutexLock turn(mutex_);
     for (const bool is_flock : {false, true}) {
         pb::Query query;
         pb::Lock& wanted = *query.mutable_test_lock()->mutable_lock();
@@ -220,7 +220,7 @@ std::string ClusterTree::read_link(const std::string& path) {
 }
 
 void ClusterTree::make_directory(const std::string& path) {
-    const auto turn = lock();
+    const MutexLock turn(mutex_);
     throw_if_failed(path, client().make_directory(path, true).status());
 }
 
