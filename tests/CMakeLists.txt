@@ -87,7 +87,7 @@ sandstore_test(replay_test replay sim LINK sandstore_sim sandstore_services_sear
 # these objects never takes the same code from the libraries, so they must replace whole units: every unit with a file
 # that calls planted(), and the folders that use the bug in actors/state/cow_map.h.
 get_property(libraries GLOBAL PROPERTY SANDSTORE_LIBRARIES)
-list(FILTER libraries INCLUDE REGEX "^sandstore_(actors_.*|services_.*|client|runtime_pages)$")
+list(FILTER libraries INCLUDE REGEX "^sandstore_(actors_.*|services_.*|client|runtime|runtime_pages)$")
 list(REMOVE_ITEM libraries ${sanitized_libraries})  # These have the bugs already.
 set(candidates)
 foreach(library ${libraries})
@@ -100,6 +100,7 @@ foreach(library ${libraries})
     endforeach()
 endforeach()
 set(planted_units)
+set(planted_runtime_units)  # Only the copies of the unit tests have these.
 set(planted_search_units)  # Only sim_search_test has these.
 foreach(source ${candidates})
     get_source_file_property(unit ${source} DIRECTORY ${PROJECT_SOURCE_DIR} UNITY_GROUP)
@@ -112,6 +113,8 @@ foreach(source ${candidates})
     file(STRINGS ${source} uses REGEX "planted\\(")
     if(uses AND source MATCHES "/services/search/")
         list(APPEND planted_search_units ${unit})
+    elseif(uses AND source MATCHES "/runtime/[^/]*$")
+        list(APPEND planted_runtime_units ${unit})
     elseif(uses AND source MATCHES "/services/feed/jobs/")  # Only sim_replication_test has these.
     elseif(uses AND source MATCHES "/services/s3/")  # Only sim_s3_test has these.
         list(APPEND planted_s3_sources ${source})
@@ -136,6 +139,26 @@ else()
 endif()
 # Otherwise the linker may take a function of std::string from a replaced unit, and with it the unit's other symbols.
 target_sources(sandstore_planted INTERFACE $<TARGET_OBJECTS:string_instances>)
+
+# The unit tests that sim/planted_faults.txt names, linked once more with the injected bugs. Only scripts/injected-bugs
+# builds them. The objects with bugs come first, so that the linker takes their copies of templates.
+set(planted_unit_tests chunk_test cluster_test fs_test groups_test log_test placement_test raft_test runtime_test
+                       state_test stripe_test)
+if(NOT libraries_have_injected_bugs AND NOT has_sanitizers)
+    add_library(planted_for_units OBJECT EXCLUDE_FROM_ALL sim/app/inject_from_environment.cc sim/sim_disk.cc)
+    list(REMOVE_DUPLICATES planted_runtime_units)
+    foreach(unit ${planted_runtime_units})
+        target_sources(planted_for_units PRIVATE ${sources_of_${unit}})
+    endforeach()
+    set_target_properties(planted_for_units PROPERTIES UNITY_BUILD ${SANDSTORE_UNITY} UNITY_BUILD_MODE GROUP)
+    target_link_libraries(planted_for_units PRIVATE sandstore_planted)
+    foreach(test ${planted_unit_tests})
+        add_executable(${test}_planted EXCLUDE_FROM_ALL $<TARGET_OBJECTS:sandstore_planted>
+                       $<TARGET_OBJECTS:planted_for_units> $<TARGET_OBJECTS:${test}>)
+        get_target_property(used ${test} LINK_LIBRARIES)
+        target_link_libraries(${test}_planted PRIVATE sandstore_planted ${used})
+    endforeach()
+endif()
 
 # Gateways of objects on simulated nodes, with faults of their own to find.
 sandstore_test(sim_objects_test sim/objects sim LINK sandstore_planted sandstore_services_feed)
@@ -307,6 +330,7 @@ if(CMAKE_CXX_COMPILER_LAUNCHER AND SANDSTORE_BUILD STREQUAL "default" AND NOT ha
     sandstore_script_test(tutorial tidy docs/tutorial_test.py USES scenarios replay_test)
 endif()
 sandstore_script_test(lint_rules tidy lint/lint_test.py)
+sandstore_script_test(injected_bugs tidy lint/injected_bugs_test.py)
 sandstore_script_test(build_cache tidy lint/build_cache_test.py)
 sandstore_script_test(setup tidy setup/setup_test.py)
 sandstore_script_test(jobs tidy setup/jobs_test.py)
@@ -476,7 +500,6 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
             ${tls_tests})
         sandstore_process_test(cluster_${name} cluster/${name}_test.py)
     endforeach()
-    set_tests_properties(cluster_demo cluster_smoke PROPERTIES RUN_SERIAL ON)  # They time start-up and shutdown.
 endif()
 
 # Alert rules, dashboards and the page of all metrics, without any node.

@@ -298,7 +298,7 @@ void RaftCore::on_vote_reply(std::string_view from, const pb::VoteReply& reply) 
         if (reply.term() > term_) become_follower(reply.term(), "");
         return;
     }
-    if (!configuration().is_voter(from) && !planted("learner-vote-counted")) return;
+    if (!configuration().is_voter(from)) return;
     if (!is_on_its_storage(from, reply.storage()) && !planted("votes-of-other-storage-counted")) return;
     if (reply.pre_vote()) {
         if (role_ == pb::RoleChanged::PRE_CANDIDATE && reply.term() == term_ + 1) count_vote(from, true);
