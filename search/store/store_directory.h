@@ -41,7 +41,7 @@ class StoreDirectory {
 
     FileSystem& files_;
     const std::string path_;
-    SharedMutex calls_mutex_;  // Shared by the calls in progress.
+    SharedMutex calls_mutex_;  // Guards no field. The calls in progress share it.
     std::atomic<bool> is_abandoned_ = false;
     std::atomic<bool> is_created_ = false;
     mutable ThreadMutex unused_mutex_;

@@ -44,6 +44,19 @@ class FeatureHeaders(unittest.TestCase):
         self.assertEqual(findings(tidy.folder_cycles, files), [])
 
 
+class CheckedLocks(unittest.TestCase):
+    def test_only_older_files_may_use_the_standard_mutexes(self):
+        for line in ["std::mutex mutex_;", "mutable std::shared_mutex mutex_;", "std::scoped_lock both(one, two);",
+                     "pthread_mutex_t mutex;", "void f() __attribute__((no_thread_safety_analysis)) { lock(); }"]:
+            files = {"apps/new.h": line, "apps/old.h": line, "scripts/lint-exempt.txt": "apps/old.h\n"}
+            self.assertEqual([place[:2] for place in findings(tidy.checked_locks, files)], [("apps/new.h", 1)], line)
+
+    def test_a_mutex_guards_a_field_or_says_why_not(self):
+        text = ("ThreadMutex one_;\nint count_ GUARDED_BY(one_);\nSharedMutex two_;\nstd::array<ThreadMutex, 8> all_;\n"
+                "ThreadMutex three_;  // Guards no field, but a file.\n")
+        self.assertEqual([place[1] for place in findings(tidy.checked_locks, {"apps/new.h": text})], [3, 4])
+
+
 class MessageMatching(unittest.TestCase):
     def test_searching_or_comparing_a_message_is_found(self):
         for line in ['status.message().find("full")', "status.message == kOnThisMachine", "why.ends_with(kText)",

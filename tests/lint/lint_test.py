@@ -2,6 +2,7 @@
 import contextlib
 import io
 import os
+import re
 import runpy
 import shutil
 import subprocess
@@ -20,6 +21,23 @@ NULL_AS_ZERO = "int* nothing() {\n    return 0;\n}\n"
 UNUSED_IMPORT = "import os\n"
 UNTYPED = "def twice(number):\n    return 2 * number\n"
 UNQUOTED = "#!/bin/sh\ncat $1\n"
+# Only the lines 9, 11 and 12 lack the lock.
+COUNTER = """#include "runtime/thread_mutex.h"
+struct Counter {
+    void add() REQUIRES(mutex) { ++count; }
+    int add_and_get() {
+        sandstore::MutexLock lock(mutex);
+        add();
+        ++count;
+        lock.unlock();
+        return count;
+    }
+    void reset() { count = 0; }
+    void add_again() { add(); }
+    sandstore::ThreadMutex mutex;
+    int count GUARDED_BY(mutex) = 0;
+};
+"""
 
 # A file, its content, and the finding.
 FAULTS = [
@@ -88,6 +106,13 @@ class LintTest(unittest.TestCase):
                 (self.root / name).unlink()
                 self.assertIn(name, output)
                 self.assertIn(finding, output)
+
+    def test_a_guarded_field_needs_its_mutex(self):
+        self.write("runtime/thread_mutex.h", (SOURCE_DIR / "runtime/thread_mutex.h").read_text())
+        self.exempt("runtime/thread_mutex.h")
+        self.write("runtime/counter.cc", COUNTER)
+        findings = re.findall(r"counter\.cc:(\d+):.*requires holding mutex", self.lint(1))
+        self.assertEqual(findings, ["9", "11", "12"])
 
     def test_fault_in_exempt_file_passes_even_when_new_code_uses_the_file(self):
         for name, content, _ in FAULTS:
