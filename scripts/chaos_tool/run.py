@@ -315,4 +315,4 @@ class Run:
 
 
 def node_ready(cluster, name):
-    return harness.http_get(f"http://{cluster.http_address(name)}/readyz")[0] == 200
+    return harness.http_get(f"http://{cluster.http_address(name)}/readyz", timeout=2)[0] == 200

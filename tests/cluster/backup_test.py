@@ -140,7 +140,8 @@ class Backup(ClusterTest):
         """Each request to a disk takes longer, so that there is time to interrupt what reads from it."""
         for node in cluster.nodes:
             body = json.dumps({"disk_delay_ms": delay_ms}).encode()
-            urllib.request.urlopen(f"http://127.0.0.1:{node.http_port}/debug/faults", body, timeout=10).close()
+            urllib.request.urlopen(f"http://127.0.0.1:{node.http_port}/debug/faults", body,
+                                   timeout=harness.PATIENCE_S).close()
 
     def chunk_files(self):
         return sorted(glob.glob(f"{self.directory}/chunks/*/*.chunk") + glob.glob(f"{self.directory}/packs/*.pack"))

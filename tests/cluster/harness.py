@@ -139,7 +139,7 @@ def run(command, **options):
     return subprocess.run(command, capture_output=True, **options)
 
 
-def http_get(url, timeout=2):
+def http_get(url, timeout=PATIENCE_S / 2):
     """(status, body); a refused or broken connection raises OSError."""
     try:
         with urllib.request.urlopen(url, timeout=timeout) as answer:
@@ -176,7 +176,7 @@ class Process:
         if self.child:
             self.child.wait()
 
-    def terminate(self, seconds=10):
+    def terminate(self, seconds=PATIENCE_S):
         """SIGTERM; gives (exit status, seconds it took)."""
         began = time.monotonic()
         self.child.terminate()
@@ -444,10 +444,15 @@ class ClusterTest(unittest.TestCase):
             self.assertRegex(log, sentence)
 
 
-def main(private_network=False):
+def main(private_network=False, at_once=1):
+    """`at_once` cases run at a time; see concurrent_cases.py."""
     if private_network:
         isolation.use_private_network()
-    unittest.main(verbosity=2)
+    runner = None
+    if at_once > 1:
+        import concurrent_cases  # Importing it takes time that the other suites can save.
+        runner = concurrent_cases.runner_for(at_once)
+    unittest.main(verbosity=2, testRunner=runner)
 
 
 def lines_with(text, pattern):

@@ -77,6 +77,12 @@ class Lock(ClusterTest):
         self.assertEqual(holder.wait(PATIENCE_S), 128 + signal.SIGTERM)
         holder.communicate()  # Not before: the program would end by itself when its input does.
 
+    def test_the_program_ends_with_a_killed_holder(self):
+        holder = self.hold("/job")
+        holder.kill()
+        self.assertEqual(holder.stdout.read(), b"")
+
+    @harness.long_running  # The minute is fixed. LockTest in fs_test lets it pass in virtual time.
     def test_whoever_is_gone_loses_it_to_the_one_who_waits(self):
         holder = self.hold("/job")
         waiting = self.begin("/job", "--", "echo", "next")
@@ -95,4 +101,4 @@ class Lock(ClusterTest):
 
 
 if __name__ == "__main__":
-    harness.main()
+    harness.main(at_once=4)

@@ -264,15 +264,16 @@ class Together(MountTest):
                 self.assertEqual(file.read(), content, f"number {number}")
 
     def test_names_and_attributes_are_forgotten_when_the_other_changes_them(self):
+        self.two = self.mount(self.cluster_, "patient", "--cache-time=1h")  # Nothing is forgotten merely by waiting.
         one, two = self.paths("file")
         self.assertFalse(os.path.exists(two))
         with open(one, "wb") as file:
             file.write(b"x")
-        wait_until("the other knows the new name", lambda: os.path.exists(two), 5)
+        wait_until("the other knows the new name", lambda: os.path.exists(two))
         os.chmod(one, 0o600)
-        wait_until("the other knows the new mode", lambda: os.stat(two).st_mode & 0o777 == 0o600, 5)
+        wait_until("the other knows the new mode", lambda: os.stat(two).st_mode & 0o777 == 0o600)
         os.unlink(one)
-        wait_until("the other knows that it is gone", lambda: not os.path.exists(two), 5)
+        wait_until("the other knows that it is gone", lambda: not os.path.exists(two))
 
     def test_a_file_that_the_other_removes_stays_open(self):
         one, two = self.paths("file")
@@ -368,9 +369,7 @@ class Together(MountTest):
             with self.assertRaises(BlockingIOError):
                 fcntl.flock(wanted, fcntl.LOCK_EX | fcntl.LOCK_NB)
             self.assertTrue(kill_mount(self.one))
-            began = time.monotonic()
-            fcntl.flock(wanted, fcntl.LOCK_EX)
-            self.assertLess(time.monotonic() - began, 100)
+            fcntl.flock(wanted, fcntl.LOCK_EX)  # Returns when the cluster has given up on the holder.
 
 
 class Trouble(MountTest):

@@ -247,14 +247,14 @@ class Page(ClusterTest):
         self.assert_clean(self.leader)
 
     def test_the_page_may_load_nothing_from_elsewhere_and_is_asked_for_once(self):
-        with urllib.request.urlopen(f"{self.origin(self.leader)}/", timeout=5) as answer:
+        with urllib.request.urlopen(f"{self.origin(self.leader)}/", timeout=harness.PATIENCE_S) as answer:
             policy, tag = answer.headers["Content-Security-Policy"], answer.headers["ETag"]
         for part in ("default-src 'none'", "script-src 'self'", "style-src 'self'", "connect-src 'self'",
                      "img-src 'self' data:", "frame-ancestors 'none'"):
             self.assertIn(part, policy.split("; "))
         again = urllib.request.Request(f"{self.origin(self.leader)}/", headers={"If-None-Match": tag})
         with self.assertRaises(urllib.error.HTTPError) as known:
-            urllib.request.urlopen(again, timeout=5)
+            urllib.request.urlopen(again, timeout=harness.PATIENCE_S)
         self.assertEqual(known.exception.code, 304)
         # The policy holds in the browser: a script of the page's own making is not run.
         self.open(self.leader)

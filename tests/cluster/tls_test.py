@@ -41,7 +41,8 @@ class Tls(ClusterTest):
 
     def ready(self, node):
         context = ssl.create_default_context(cafile=f"{self.folder}/ca.crt")
-        with urllib.request.urlopen(f"https://127.0.0.1:{node.http_port}/readyz", timeout=3, context=context) as answer:
+        with urllib.request.urlopen(f"https://127.0.0.1:{node.http_port}/readyz", context=context,
+                                    timeout=harness.PATIENCE_S) as answer:
             return answer.status == 200
 
     def restart_with(self, cluster, node, use, client):
@@ -130,7 +131,8 @@ class Tls(ClusterTest):
             for version in ("-tls1", "-tls1_1", "-tls1_2", "-tls1_3"):
                 done = subprocess.run(
                     ["openssl", "s_client", "-connect", f"127.0.0.1:{port}", "-CAfile", f"{self.folder}/ca.crt",
-                     "-cipher", "ALL:@SECLEVEL=0", version], input=b"", capture_output=True, timeout=20)
+                     "-cipher", "ALL:@SECLEVEL=0", version], input=b"", capture_output=True,
+                    timeout=harness.PATIENCE_S)
                 agreed = b"Cipher is (NONE)" not in done.stdout and b"Cipher is " in done.stdout
                 self.assertEqual(agreed, version in versions, (port, version, done.stdout.decode()))
 

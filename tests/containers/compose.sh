@@ -124,7 +124,7 @@ check_logs_rotate() {
     began=$(inspect node-1 '{{.State.StartedAt}}')
     file_in_log_volume node-1.log | grep -q ' main Starting ' || fail "node-1 does not write its log file"
     docker kill --signal HUP "$(container node-1)" >/dev/null
-    await 10 "node-1 serves after SIGHUP" sandstore_in node-1 health
+    await 30 "node-1 serves after SIGHUP" sandstore_in node-1 health
     is "$began" inspect node-1 '{{.State.StartedAt}}' || fail "SIGHUP ended node-1"
     ok "a node writes its own log file; SIGHUP does not end it"
 }

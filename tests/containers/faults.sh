@@ -92,7 +92,7 @@ check_stopping_the_leader() {
     began=$(date +%s%N)
     "${compose[@]}" stop "$leader" >"$log" 2>&1 &
     stopped=$!
-    await 12 "another leader than $leader" another_leader "$leader" "$other"
+    await 30 "another leader than $leader" another_leader "$leader" "$other"
     took=$((($(date +%s%N) - began) / 1000000))
     wait "$stopped" || fail "stop $leader"
     is 0 inspect "$leader" '{{.State.ExitCode}}' || fail "$leader did not end with status 0"

@@ -28,7 +28,7 @@ class RecordedResult(unittest.TextTestResult):
         if outcome:
             ElementTree.SubElement(case, outcome, message=message)
         else:
-            case.set("time", f"{time.monotonic() - self.started_s:.1f}")
+            case.set("time", f"{getattr(test, 'took_s', time.monotonic() - self.started_s):.1f}")
 
     def startTest(self, test):
         super().startTest(test)

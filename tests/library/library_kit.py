@@ -15,6 +15,7 @@ from demo_kit import consecutive_ports, gateway_port_flags
 from harness import BINARY_DIR, SANDSTORE, SOURCE_DIR, Process, clean_environment, run, wait_until
 
 BUILD_TIMEOUT_S = 1800
+CLIENT_TIMEOUT_S = 30  # ClientOptions::timeout_us.
 EXAMPLE_OUTPUT = b"/example.txt: Hello, file\ngreeting: Hello, key\n"
 
 
@@ -80,7 +81,7 @@ class LibraryTest(unittest.TestCase):
         self.assertEqual((done.returncode, done.stdout, done.stderr), (0, EXAMPLE_OUTPUT, b""))
 
     def assert_example_fails(self, example, settings, pattern):
-        """The error must come long before the client's timeout of 30 s, as the example's only output."""
-        done = run([example], env=clean_environment(**settings), timeout=15, text=True)
+        """The error must come before the client's own timeout, as the example's only output."""
+        done = run([example], env=clean_environment(**settings), timeout=CLIENT_TIMEOUT_S, text=True)
         self.assertEqual((done.returncode, done.stdout), (1, ""), done.stderr)
         self.assertRegex(done.stderr, rf"\Aexample: {pattern}.*\n\Z")

@@ -175,11 +175,11 @@ class Running(ClusterTest):
         cluster = self.cluster(size=1).start()
         cluster.await_leader()
         for method, path, expected in [("GET", "/", 404), ("GET", "/v1/envelopes", 405), ("POST", "/other", 404)]:
-            connection = http.client.HTTPConnection(cluster.nodes[0].address, timeout=10)
+            connection = http.client.HTTPConnection(cluster.nodes[0].address, timeout=harness.PATIENCE_S)
             connection.request(method, path, body=b"" if method == "POST" else None)
             self.assertEqual(connection.getresponse().status, expected)
             connection.close()
-        connection = http.client.HTTPConnection(cluster.nodes[0].address, timeout=10)
+        connection = http.client.HTTPConnection(cluster.nodes[0].address, timeout=harness.PATIENCE_S)
         connection.request("POST", "/v1/envelopes", body=b"")
         answer = connection.getresponse()
         self.assertEqual((answer.status, answer.read()), (200, b""))

@@ -14,9 +14,9 @@ import volumes
 SIZES = (5000, 96 << 10, MIB + 1, 9 * MIB + 7)
 
 
-def requests(cluster, operation):
+def requests(nodes, operation):
     pattern = rf'request_duration_seconds_count{{api="files",op="{operation}",code="ok"}} (\d+)'
-    return sum(int(count) for node in cluster.nodes for count in re.findall(pattern, node.get("/metrics")[1].decode()))
+    return sum(int(count) for node in nodes for count in re.findall(pattern, node.get("/metrics")[1].decode()))
 
 
 def chunks(cluster):
@@ -50,11 +50,11 @@ class Blocks(S3Test):
             list(pool.map(self.put, range(400), [5000] * 400))
         self.assert_objects(self.other)
         self.assertEqual(len(blobs_of(self.nodes, "data")), 400)
-        self.assertLess(requests(self.nodes, "commit_extents") + requests(self.nodes, "change_blobs"), 100)
-        self.assertLess(requests(self.nodes, "change_object"), 500)
+        self.assertLess(requests(self.nodes.nodes, "commit_extents") + requests(self.nodes.nodes, "change_blobs"), 100)
+        self.assertLess(requests(self.nodes.nodes, "change_object"), 500)
         self.s3.delete_many("data", [{"Key": name} for name in self.objects])
         wait_until("the blobs are removed", lambda: not blobs_of(self.nodes, "data"))
-        self.assertEqual(requests(self.nodes, "remove_file"), 0)
+        self.assertEqual(requests(self.nodes.nodes, "remove_file"), 0)
 
     def test_objects_of_a_killed_gateway_are_read_copied_and_backed_up(self):
         for number in range(5):
@@ -100,12 +100,13 @@ class Blocks(S3Test):
         self.command("s3", "redundancy", "s3://data", "--coding=2+1")
         leader = self.nodes.await_leader()
         next(node for node in self.nodes.nodes[1:] if node != leader).child.send_signal(signal.SIGSTOP)
-        seconds = []
-        for number in range(3):
-            began = time.monotonic()
-            self.put(number, 128 << 10)
-            seconds.append(time.monotonic() - began)
-        self.assertLess(min(seconds), 1.9)  # A fragment times out after two seconds.
+
+        def abandons_no_stripe():
+            """A PUT that waits for the hung node's fragment abandons the other two afterwards."""
+            before = requests([leader], "abandon_chunks")
+            self.put("key", 128 << 10)
+            return requests([leader], "abandon_chunks") == before
+        wait_until("a PUT leaves the hung node out", abandons_no_stripe)
 
     @harness.long_running
     def test_blobs_of_an_adopted_bucket_are_registered(self):

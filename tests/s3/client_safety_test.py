@@ -229,20 +229,27 @@ class ClientSafety(unittest.TestCase):
     def test_slow_down_is_retried_with_jitter_after_the_time_that_it_names(self):
         for number in range(8):
             (self.folder / str(number)).write_bytes(b"x")
-        refusals = {f"one/{number}": itertools.count() for number in range(8)}
+        refused, rounds = set(), itertools.count()
 
         def throttle(request):
-            if request.command == "PUT" and next(refusals[request.key]) == 0:
-                request.reply(503, xml(Error={"Code": "SlowDown"}), Retry_After=1)
-                return True
-            return False
+            if request.command != "PUT" or request.key in refused:
+                return False
+            refused.add(request.key)
+            request.reply(503, xml(Error={"Code": "SlowDown"}), Retry_After=1)
+            return True
+
+        def pauses_differ():
+            """If the whole client is held up, all its retries become due together, and another round has to tell."""
+            prefix = f"one/{next(rounds)}"
+            self.sandstore("s3", "sync", self.folder, f"s3://{prefix}")
+            times = [[request[3] for request in self.service.requests if request[1] == f"{prefix}/{number}"]
+                     for number in range(8)]
+            pauses = [second - first for first, second in times]
+            self.assertGreaterEqual(min(pauses), 1)
+            return max(pauses) - min(pauses) > 0.03
 
         self.service.intercept = throttle
-        self.sandstore("s3", "sync", self.folder, "s3://one")
-        times = [[request[3] for request in self.service.requests if request[1] == key] for key in refusals]
-        pauses = [second - first for first, second in times]
-        self.assertGreaterEqual(min(pauses), 1)
-        self.assertGreater(max(pauses) - min(pauses), 0.03)
+        harness.wait_until("the pauses differ", pauses_differ)
 
     def test_an_error_after_an_early_200_is_retried_only_if_it_is_transient(self):
         self.file.write_bytes(bytes(8 * MIB + 1))

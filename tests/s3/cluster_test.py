@@ -55,7 +55,8 @@ class Clusters(S3Test):
         with s3.connect() as raw:  # In the middle of a request, too.
             raw.sendall(s3.raw_head("PUT", "node-1/cut", content_length=9 * MIB) + b"a" * (5 * MIB))
             wait_until("some of it is stored", lambda: len(blobs_of(cluster, "node-1")) == 2)
-            self.assertEqual(cluster.nodes[0].terminate(18)[0], 0, cluster.nodes[0].log())
+            self.assertEqual(cluster.nodes[0].terminate()[0], 0, cluster.nodes[0].log())
+            self.assertNotIn("requests still in progress", cluster.nodes[0].log())  # The stalled one was ended.
 
     def test_under_chaos_nothing_is_lost_or_stale(self):
         done = harness.run([f"{harness.SOURCE_DIR}/scripts/chaos", "--load=s3", "--seed=1462", "--duration=15s",

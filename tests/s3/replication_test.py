@@ -358,4 +358,4 @@ class TwoSites(S3Test):
 
 
 if __name__ == "__main__":
-    harness.main()
+    harness.main(at_once=4)

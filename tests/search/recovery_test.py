@@ -339,4 +339,4 @@ class Recovery(ClusterTest):
 
 
 if __name__ == "__main__":
-    main()
+    main(at_once=4)

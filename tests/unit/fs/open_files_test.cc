@@ -189,6 +189,18 @@ TEST_F(LockTest, locks_and_attributes_end_with_an_upload) {
     EXPECT_TRUE(files_.locks().empty() && files_.attributes().empty());
 }
 
+TEST_F(LockTest, a_silent_holder_loses_it_to_the_waiter_after_a_minute) {
+    ASSERT_EQ(lock(kOne, 1, pb::LOCK_TYPE_WRITE), pb::STATUS_OK);
+    ASSERT_EQ(keep(kOne, 0), pb::STATUS_OK);
+    ASSERT_EQ(lock(kTwo, 1, pb::LOCK_TYPE_WRITE, 0, 0, true), pb::STATUS_OK);
+    const uint64_t number = result_.waiting();
+    int silent_s = 1;  // Each command takes a second.
+    for (; waits(kTwo, number) && silent_s < 100; ++silent_s) ASSERT_EQ(keep(kTwo, 0), pb::STATUS_OK);
+    EXPECT_EQ(silent_s, 60);
+    ASSERT_EQ(keep(kOne, 0), pb::STATUS_OK);
+    EXPECT_EQ(lock(kOne, 1, pb::LOCK_TYPE_READ), pb::STATUS_EAGAIN) << "the waiter has it now";
+}
+
 TEST_F(LockTest, locks_end_with_their_client) {
     ASSERT_EQ(lock(kOne, 1, pb::LOCK_TYPE_WRITE), pb::STATUS_OK);
     ASSERT_EQ(lock(kTwo, 1, pb::LOCK_TYPE_WRITE, 0, 0, true), pb::STATUS_OK);
