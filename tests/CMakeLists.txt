@@ -450,6 +450,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
             sandstore_process_test(cluster_ports cluster/ports_test.py)
             sandstore_process_test(cluster_lasting_faults cluster/lasting_faults_test.py)
             sandstore_process_test(cluster_verdict cluster/verdict_test.py)
+            sandstore_process_test(cluster_stopping cluster/stopping_test.py)
             sandstore_process_test(cluster_meeting_points cluster/meeting_points_test.py)
         endif()
         sandstore_process_test(console console/console_test.py)
