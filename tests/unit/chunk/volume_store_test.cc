@@ -445,30 +445,56 @@ TEST_F(VacuumTest, what_is_read_meanwhile_is_read_where_it_is_then) {
     EXPECT_EQ(kit->take_answer(id).payload.to_string(), sample_bytes(8'000, 60));
 }
 
-TEST_F(VacuumTest, a_copy_that_comes_too_late_does_not_take_the_one_that_was_stored_since_with_it) {
-    constexpr uint64_t kBytes = 17'000;  // Two writes of such chunks can be in flight.
-    store_some(1, 52, kBytes);
-    // Carries requests out up to one that does this; that one is held.
-    const auto run_up_to = [&](auto does_it) {
-        while (std::optional<Message> asked = kit->try_take(Body::kDiskRequest)) {
-            const auto& operations = asked->envelope().disk_request().operations();
-            if (std::ranges::any_of(operations, does_it)) return std::move(*asked);
-            answer_disk(*asked);
+class MovingChunkTest : public VacuumTest {
+ protected:
+    static constexpr uint64_t kBytes = 17'000;  // Two writes of such chunks can be in flight.
+
+    // Makes vacuum move chunk 30 to a new volume, and returns that write, which has not been carried out.
+    Message begin_move() {
+        store_some(1, 52, kBytes);
+        // Carries requests out up to one that does this; that one is held.
+        const auto run_up_to = [&](auto does_it) {
+            while (std::optional<Message> asked = kit->try_take(Body::kDiskRequest)) {
+                const auto& operations = asked->envelope().disk_request().operations();
+                if (std::ranges::any_of(operations, does_it)) return std::move(*asked);
+                answer_disk(*asked);
+            }
+            ADD_FAILURE() << "nothing does it";
+            return Message();
+        };
+        pb::ChunkDelete most;
+        for (uint64_t number = 1; number <= 49; number++) {
+            if (number != 30) *most.add_ids() = id_of({1, number});
         }
-        ADD_FAILURE() << "nothing does it";
-        return Message();
-    };
-    pb::ChunkDelete most;
-    for (uint64_t number = 1; number <= 49; number++) {
-        if (number != 30) *most.add_ids() = id_of({1, number});
+        kit->request(message_of(most), repairer_);
+        const Message reading =
+            run_up_to([](const pb::DiskOperation& operation) { return operation.read().length() > kBytes; });
+        store({1, 121}, "x");  // Begins the next volume.
+        answer_disk(reading);
+        return run_up_to(
+            [](const pb::DiskOperation& operation) { return operation.write().file().ends_with(".volume"); });
     }
-    kit->request(message_of(most), repairer_);
-    const Message reading =
-        run_up_to([](const pb::DiskOperation& operation) { return operation.read().length() > kBytes; });
-    store({1, 121}, "x");  // Begins the next volume.
-    answer_disk(reading);
-    const Message moving =
-        run_up_to([](const pb::DiskOperation& operation) { return operation.write().file().ends_with(".volume"); });
+};
+
+TEST_F(MovingChunkTest, a_deletion_is_acknowledged_only_when_the_copy_in_flight_cannot_bring_the_chunk_back) {
+    const Message moving = begin_move();
+    run_disk();
+    const size_t replies = kit->count(Body::kStatusReply);
+    pb::ChunkDelete one;
+    *one.add_ids() = id_of({1, 30});
+    const uint64_t id = kit->request(message_of(one), repairer_);
+    run_disk();
+    ASSERT_EQ(kit->count(Body::kStatusReply), replies);
+    answer_disk(moving);
+    run_disk();
+    EXPECT_EQ(status_answer(id).code(), pb::STATUS_OK);
+    disk.cut_power(MemoryDisk::Unsynced::kLost);
+    start();
+    EXPECT_NE(get_code({1, 30}), pb::STATUS_OK);
+}
+
+TEST_F(MovingChunkTest, a_copy_that_comes_too_late_does_not_take_the_one_that_was_stored_since_with_it) {
+    const Message moving = begin_move();
     pb::ChunkDelete one;
     *one.add_ids() = id_of({1, 30});
     kit->request(message_of(one), repairer_);

@@ -128,6 +128,20 @@ TEST_F(RaftSleep, nobody_sleeps_while_a_follower_that_is_there_lacks_something) 
     EXPECT_TRUE(all_have(cluster_.core(cluster_.leader())->last_index()));
 }
 
+TEST_F(RaftSleep, a_follower_that_only_believes_it_has_everything_keeps_the_leader_awake) {
+    fall_asleep();
+    const std::string deaf = follower();
+    cluster_.filter = [&](const std::string&, const std::string& to, const Message& message) {
+        return to != deaf || !message->has_append_entries();
+    };
+    ASSERT_TRUE(cluster_.propose(leader_, "x"));
+    ASSERT_TRUE(cluster_.run_until([this] { return !is_asleep(); }, kSecond));
+    EXPECT_FALSE(cluster_.run_until([this] { return is_asleep(); }, 20 * kSecond));
+    cluster_.filter = nullptr;
+    fall_asleep();
+    EXPECT_TRUE(all_have(cluster_.core(leader_)->last_index()));
+}
+
 TEST_F(RaftSleep, who_was_away_gets_what_it_missed) {
     fall_asleep();
     const std::string away = follower();

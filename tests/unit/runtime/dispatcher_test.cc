@@ -232,6 +232,15 @@ TEST_F(DispatcherTest, timers_fire_in_order_and_a_cancelled_one_never_does_even_
     EXPECT_FALSE(dispatcher.next_due_us());
 }
 
+TEST_F(DispatcherTest, a_full_mailbox_accepts_what_its_sender_never_repeats) {
+    int notices = 0;
+    add(pb::ACTOR_FILES, [&](const Message& message, Context&) { notices += message->has_role_changed() ? 1 : 0; });
+    for (size_t i = 0; i < kMailboxDataMessagesMax; i++) dispatcher.send(pb::ACTOR_FILES, message_of(pb::Propose()));
+    dispatcher.send(pb::ACTOR_FILES, message_of(pb::RoleChanged()));
+    run();
+    EXPECT_EQ(notices, 1);
+}
+
 TEST_F(DispatcherTest, a_full_mailbox_refuses_requests_and_never_replies_or_control) {
     add(pb::ACTOR_RAFT, [](Message, Context&) {});
     int refused = 0;
