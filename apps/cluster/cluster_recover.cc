@@ -12,6 +12,7 @@
 #include "apps/common/encryption_flags.h"
 #include "apps/common/variable_aliases.h"
 #include "apps/config/config_file.h"
+#include "apps/node/node_user.h"
 #include "apps/node/offline_directory.h"
 #include "runtime/event_runtime.h"
 #include "runtime/features/membership.h"
@@ -218,6 +219,7 @@ int cluster_recover(int argc, char** argv) {
     }
     OfflineDirectory directory;
     std::string problem = directory.open(FLAGS_data_dir);
+    if (problem.empty() && FLAGS_force_recovery) act_as_node_user(FLAGS_data_dir);
     if (problem.empty() && directory.identity().cluster_id().empty()) {
         problem = str_cat(directory.identity().node_id(), " has not joined a cluster yet");
     }

@@ -10,6 +10,7 @@
 #include "apps/config/config_file.h"
 #include "apps/fsck/offline_replica.h"
 #include "apps/fsck/page_check.h"
+#include "apps/node/node_user.h"
 #include "apps/node/state_settings.h"
 #include "apps/salvage/file_salvage.h"
 #include "apps/salvage/log_replay.h"
@@ -206,8 +207,10 @@ int salvage_command(int argc, char** argv) {
     if (parsed.exit_code) return finish(parsed);
     apply_variable_aliases(salvage_spec());
     OfflineDirectory directory;
-    if (const std::string problem = directory.open(FLAGS_data_dir); !problem.empty()) {
-        std::fprintf(stderr, "sandstore salvage: %s\n", problem.c_str());
+    const std::string refusal = directory.open(FLAGS_data_dir);
+    if (refusal.empty() && FLAGS_force_salvage) act_as_node_user(FLAGS_data_dir);
+    if (!refusal.empty()) {
+        std::fprintf(stderr, "sandstore salvage: %s\n", refusal.c_str());
         return 1;
     }
     size_t salvaged = 0, failed = 0;

@@ -175,7 +175,7 @@ class NodeProblems {
                 str_cat("the drive ", report.subject(), has_other_hosts ? str_cat(" of host ", node_.host()) : "",
                         " is offline: ", report.detail()),
                 "Mount a missing drive, or replace a failed one. Do not erase a drive whose node is starting: it "
-                "may be waiting for the others. See docs/operations/drives.md.");
+                "may be waiting for the others. See docs/emergencies/dead-drive.md.");
         problem.is_critical = true;
         if (!report.node_id().empty()) problem.node = report.node_id();
     }
@@ -242,8 +242,7 @@ const char* advice_when_unavailable(const pb::ClusterStatus& status) {
     if (!status.leader_id().empty())
         return "Start the nodes that are down, or free the disk space or memory that is exhausted.";
     return "Start the nodes that are down, and check the network. Ask the other nodes too: this one may be cut off. "
-           "See "
-           "docs/operations/troubleshooting.md.";
+           "See docs/emergencies/lost-majority.md.";
 }
 
 std::string advice_when_down(const pb::ClusterStatus& status, const pb::NodeStatus& node) {
@@ -256,7 +255,7 @@ std::string advice_when_down(const pb::ClusterStatus& status, const pb::NodeStat
     if (std::ranges::any_of(status.nodes(), is_neighbor) && std::ranges::none_of(status.nodes(), is_neighbor_up)) {
         return str_cat(
             "All nodes of host ", node.host(),
-            " are down: start it, or check its network. If it is permanently lost, drain and remove its nodes.");
+            " are down: start it, or check its network. If it is permanently lost, see docs/emergencies/dead-host.md.");
     }
     const auto directories = offline_directories(status);
     if (const auto offline = directories.find(node.id()); offline != directories.end())

@@ -131,7 +131,7 @@ class WalkThrough(MachinesTest):
                 for machine in machines.split():
                     self.run_block(machine, text)
 
-        audit = "".join(on(host, "cat /var/log/sandstore/audit") for host in HOSTS)
+        audit = "".join(on(host, "cat /var/log/sandstore/audit*") for host in HOSTS)
         [upload] = re.findall(r".*s3 PUT /photos/first.*", audit)
         self.assertIn(f'"{address_of("admin")}:', upload)
         self.check_the_service()

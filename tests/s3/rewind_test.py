@@ -419,7 +419,7 @@ class Rewind(OnService):
 
     def run_steps(self, heading: str, moment: str, first: Site) -> None:
         """Runs the commands of one procedure of the manual."""
-        page = (pathlib.Path(__file__).parents[2] / "docs/operations/rewind.md").read_text()
+        page = (pathlib.Path(__file__).parents[2] / "docs/emergencies/deleted-data.md").read_text()
         section = page.partition(f"\n### {heading}\n")[2].partition("\n#")[0]
         self.assertEqual(re.findall(r"^(\d)\. ", section, re.M), ["1", "2", "3"])
         script = "\n".join(re.findall(r"```sh\n(.*?)```", section, re.S))
