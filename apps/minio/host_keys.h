@@ -1,4 +1,4 @@
-// The keys that all nodes of a host share (docs/operations/drives.md#keys).
+// The keys that all nodes of a host share (docs/reference/drive-details.md#keys).
 //
 // `sandstore server` has no settings directory. It stores the keys on every drive, and gives its nodes one copy in a
 // private directory in memory. Once other hosts accept these keys, the drives hold them only encrypted with root's

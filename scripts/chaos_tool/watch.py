@@ -1,4 +1,4 @@
-"""Who leads, from the one line of a node's log that is an interface (docs/operations/monitoring.md): Became Leader."""
+"""Who leads, from the one line of a node's log that is an interface (docs/reference/log-events.md): Became Leader."""
 import os
 import re
 import threading

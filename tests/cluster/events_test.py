@@ -1,4 +1,4 @@
-"""The event lines of docs/operations/monitoring.md, as a real cluster logs them: every line of the table in which a
+"""The event lines of docs/reference/log-events.md, as a real cluster logs them: every line of the table in which a
 node says something is laid out as the table says, in text and in JSON. And log files: rotated by the node and by
 others."""
 import glob
@@ -31,7 +31,7 @@ class Event:
 
 
 def documented_events():
-    with open(f"{SOURCE_DIR}/docs/operations/monitoring.md") as page:
+    with open(f"{SOURCE_DIR}/docs/reference/log-events.md") as page:
         rows = re.findall(r"^\| `([A-Z][\w ]+)` \| `(\w+)` \| (\w+) \| (?:`([\w ]+)`)? *\|", page.read(), re.MULTILINE)
     return {text: Event(text, actor, level, values.split()) for text, actor, level, values in rows}
 
@@ -69,7 +69,7 @@ class EventLines(ClusterTest):
 
     def test_a_cluster_logs_them_as_they_are_documented(self):
         events = documented_events()
-        self.assertGreater(len(events), 10, "the table in docs/operations/monitoring.md was not found")
+        self.assertGreater(len(events), 10, "the table in docs/reference/log-events.md was not found")
         cluster = self.cluster().start()
         self.happenings(cluster)
         seen = set()

@@ -163,7 +163,8 @@ class Hardware(EmergencyTest):
             page.step(7, survivor, {"host-3-2": f"host-3-{other}", "10.0.0.13:8081": address})
             page.step(8, survivor)
             lost = page.step(9, survivor, fails=True)
-            self.assertEqual(re.findall(r"^(/\w\S*|s3://\S+): ", lost, re.M), ["/projects/video", "s3://photos/cat.jpg"])
+            named = re.findall(r"^(/\w\S*|s3://\S+): ", lost, re.M)
+            self.assertEqual(named, ["/projects/video", "s3://photos/cat.jpg"])
             token = token_in(page.step(10, survivor))
             for number in 1, 2:
                 page.step(11, self.new_host(number), token)
@@ -269,8 +270,8 @@ class Mistakes(EmergencyTest):
 
         intruder = self.host(9)
         for name in "ca.crt", "cluster.key":
-            intruder.write(f"/root/{name}", host.run(f"cat /etc/sandstore/{name}"), 0o600)
-        as_root = f"sandstore user list --servers={host.address}:8080 --tls-ca=ca.crt --cluster-key-file=cluster.key"
+            intruder.write(f"/srv/{name}", host.run(f"cat /etc/sandstore/{name}"), 0o600)
+        as_root = "cd /srv; sandstore user list --servers=host-1:8080 --tls-ca=ca.crt --cluster-key-file=cluster.key"
         intruder.run(as_root)
         with Procedure("leaked-key.md", "The cluster key has leaked") as page:
             page.step(2, host)
@@ -295,10 +296,10 @@ class Disasters(EmergencyTest):
         first, second = self.single_host(1), self.single_host(2)
         application, rule = self.back_up_everything(first), add_application(second, "site-a")
         second.run("sandstore s3 mb s3://photos")
-        first.write("/root/site-b.crt", second.run("cat /etc/sandstore/ca.crt"))
+        first.write("/srv/b.crt", second.run("cat /etc/sandstore/ca.crt"))
         first.run(f"""
             export SANDSTORE_TARGET_ACCESS_KEY={rule.id} SANDSTORE_TARGET_SECRET_KEY={rule.secret}
-            sandstore s3 replicate add offsite s3://photos https://{second.address}:9000/photos --target-ca=site-b.crt
+            sandstore s3 replicate add offsite s3://photos https://{second.address}:9000/photos --target-ca=/srv/b.crt
             sandstore cp small s3://photos/after-the-backup
             sandstore s3 replicate status --wait=10m""")
         second.eventually("grep after-the-backup /var/log/sandstore/audit*")

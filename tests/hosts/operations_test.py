@@ -111,6 +111,17 @@ class OneHost(HostsTest):
         self.assert_serves(host)
         self.await_tolerance(host)
 
+    def test_the_timer_encrypts_its_backups_and_includes_the_users(self) -> None:
+        host, page, key = self.first_host(), "operations/backup.md", "/etc/sandstore/backup.key"
+        settings = [f"SANDSTORE_ENCRYPTION_KEY_FILE={key}", "SANDSTORE_IDENTITIES=true"]
+        for text in f"sandstore key master {key}", f"chown sandstore: {key}":
+            host.run(documented(page, text))
+        host.run("sandstore user add ada")
+        self.schedule_backups(host, "".join(documented(page, line) + "\n" for line in settings))
+        host.run("sandstore user remove ada")
+        host.run(f"sandstore backup restore {BACKUPS} --encryption-key-file={key} --only=identities")
+        host.run("sandstore user show ada")
+
     def test_the_timer_takes_a_printed_key_and_a_failed_run_can_be_repeated_at_once(self) -> None:
         host = self.first_host()
         key = host.run("sandstore user add ops --role=admin >/dev/null; sandstore key add ops 2>/dev/null")
