@@ -188,8 +188,9 @@ class Hardware(EmergencyTest):
             page.step(1, host)
             self.assertIn("/scratch", page.step(2, host))
             page.step(3, host)
+            host.eventually("sandstore fs df | grep -E ' [1-8][0-9]% '")
             page.step(4, host)
-            host.eventually("sandstore cp data :/needed/after-deleting")
+            host.run("sandstore cp data :/needed/after-deleting")
             page.step(5, host)
         fill_up("/needed-too")
         with Procedure("full-cluster.md", "Add drives") as page:
@@ -271,7 +272,8 @@ class Mistakes(EmergencyTest):
         intruder = self.host(9)
         for name in "ca.crt", "cluster.key":
             intruder.write(f"/srv/{name}", host.run(f"cat /etc/sandstore/{name}"), 0o600)
-        as_root = "cd /srv; sandstore user list --servers=host-1:8080 --tls-ca=ca.crt --cluster-key-file=cluster.key"
+        as_root = (f"sandstore user list --servers={host.address}:8080 --tls-ca=/srv/ca.crt "
+                   "--cluster-key-file=/srv/cluster.key")
         intruder.run(as_root)
         with Procedure("leaked-key.md", "The cluster key has leaked") as page:
             page.step(2, host)
