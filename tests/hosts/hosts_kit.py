@@ -23,7 +23,8 @@ def page_text(page: str) -> str:
 
 def documented(page: str, command: str, **values: str) -> str:
     """Returns a command that the page has, with the values that a reader fills in."""
-    assert re.search(rf"(^ *|`|sudo ){re.escape(command)}(`| *#| *$)", page_text(page), re.M), f"{page} lacks `{command}`"
+    pattern = rf"(^ *|`|sudo ){re.escape(command)}(`| *#| *$)"
+    assert re.search(pattern, page_text(page), re.M), f"{page} lacks `{command}`"
     for word, value in values.items():
         command = command.replace(word, value)
     return command
