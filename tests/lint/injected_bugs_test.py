@@ -40,7 +40,7 @@ class List(unittest.TestCase):
                 (script.LIST, "# A comment.", "one 500 slow Again.", "one is listed 2 times"),
                 (script.LIST, "; scenario 07 fails", "; a unit test finds it", "two names no test"),
                 (script.LIST, "500 quick", "0 quick", "one names no test"),
-                (script.LIST, "sim_mounts_test", "other_test", "no program other_test"),
+                (script.LIST, "sim_mounts_test", "sim_other_test", "no program sim_other_test"),
                 ("tests/scenarios/07-a.txt", "two", "two-more", "scenario 07 does not say"),
                 ("tests/unit/log/log_test.cc", "survives", "survives_too", "no test Log.survives"),
                 ("tests/CMakeLists.txt", "fs_test log_test", "fs_test", "not among planted_unit_tests"),
