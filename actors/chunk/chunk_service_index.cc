@@ -258,12 +258,14 @@ void ChunkService::on_chunk_delete(const Message& message, Context& context) {
     const auto [first, last] = std::ranges::unique(keys);
     keys.erase(first, last);
     metrics_.deleted->add(keys.size());
+    const auto skipped = static_cast<uint32_t>(static_cast<size_t>(request.ids_size()) - keys.size());
     disks_.remove(
         keys,
-        [this, reply = reply_to(message), any = !keys.empty()](const pb::Status& status, Context& now) {
+        [this, reply = reply_to(message), any = !keys.empty(), skipped](const pb::Status& status, Context& now) {
             if (any) disks_.ask_space(now);  // So that everybody knows of the room soon.
             pb::StatusReply answer;
             *answer.mutable_status() = status;
+            answer.set_skipped(skipped);
             now.reply(reply, message_of(std::move(answer)));
         },
         context);

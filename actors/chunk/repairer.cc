@@ -394,7 +394,7 @@ void Repairer::on_status(const Message& message, const pb::Status& status, Conte
             return;
         case Step::kDelete:
             if (is_ok(status)) {
-                round.deleted += asked->chunks;
+                round.deleted += asked->chunks - message->status_reply().skipped();
             } else {
                 round.failed += asked->chunks;
                 round.failure = str_cat("delete: ", failure);

@@ -197,6 +197,17 @@ TEST_F(ChunkFetchTest, what_was_set_aside_and_is_intact_comes_back) {
     kit->expect_nothing();
 }
 
+TEST_F(ChunkFetchTest, a_delete_reports_that_it_has_kept_a_chunk_that_was_just_fetched) {
+    store(kKey, sample_bytes(100, 1));
+    store({9, 9}, sample_bytes(100, 2));
+    EXPECT_EQ(status_answer(fetch(place_of(kKey), repairer_)).code(), pb::STATUS_OK);
+    pb::ChunkDelete request;
+    for (const ChunkKey key : {kKey, ChunkKey{9, 9}}) *request.add_ids() = id_of(key);
+    const uint64_t id = kit->request(message_of(request), repairer_);
+    run_disk();
+    EXPECT_EQ(kit->take_answer(id)->status_reply().skipped(), 1U);
+}
+
 TEST_F(ChunkFetchTest, what_is_here_already_is_not_fetched) {
     store(kKey, "good");
     EXPECT_EQ(status_answer(fetch(place_of(kKey), repairer_)).code(), pb::STATUS_OK);

@@ -162,6 +162,15 @@ TEST_F(RepairerTest, what_the_state_machine_says_is_collected_is_deleted_without
     kit.expect_nothing();
 }
 
+TEST_F(RepairerTest, chunks_that_the_store_keeps_do_not_count_as_deleted) {
+    round_with_nothing_but(many(3));
+    judged(pb::CHUNK_COLLECTED);
+    pb::StatusReply reply;
+    reply.set_skipped(2);
+    kit.answer(kit.take(Body::kChunkDelete), message_of(reply));
+    EXPECT_EQ(kit.metrics().counter("sandstore_repair_deleted_total", "").value(), 1U);
+}
+
 TEST_F(RepairerTest, a_failed_deletion_of_collected_chunks_is_left_for_the_next_round) {
     pb::ChunksCollected collected;
     *collected.add_ids() = id_of({1, 1});
