@@ -25,17 +25,17 @@ class DiskProbes {
     struct Disk {
         LocalAddress port;
         std::string directory;
-        RequestId request = 0;  // In flight since `asked_us`.
-        uint64_t asked_us = 0;
-        uint64_t last_us = 0;  // What the last probe took.
-        RecentSamples recent = {};
+        RequestId request = 0;      // The only probe in flight. 0: none is.
+        uint64_t asked_us = 0;      // When the last probe was sent.
+        uint64_t last_us = 0;       // What the last probe took, or the log's last sync if that took longer.
+        RecentSamples recent = {};  // For each round: `last_us`, or the age of the probe in flight if that is more.
 
         uint64_t latency_us() const { return recent.sustained(); }
     };
 
-    std::vector<Disk> disks_;
-    uint64_t data_total_bytes_ = 0;
-    uint64_t data_free_bytes_ = 0;
+    std::vector<Disk> disks_;        // In the order of StartPeers.disks.
+    uint64_t data_total_bytes_ = 0;  // Of the data directory's file system, from the last probe,
+    uint64_t data_free_bytes_ = 0;   // and likewise.
 };
 
 }  // namespace sandstore

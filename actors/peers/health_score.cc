@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "runtime/check.h"
+
 namespace sandstore {
 namespace {
 
@@ -14,6 +16,8 @@ constexpr uint64_t kMemoryRoundsMin = 480;      // 2 minutes
 }  // namespace
 
 void HealthScore::add_sample(double badness) {
+    // One value that is not a number would stay in the average forever.
+    SANDSTORE_CHECK(badness >= 0 && badness <= 1, "a sample is outside the range from 0 to 1");
     value_ += (badness - value_) * kSampleWeight;
 }
 
@@ -26,6 +30,7 @@ uint64_t HealthScore::probation_rounds() const {
 }
 
 void HealthScore::convict(pb::Probation reason) {
+    SANDSTORE_CHECK(reason != pb::PROBATION_NONE, "a probation without a reason");
     if (rounds_left_ == 0) probations_ = std::min(probations_ + 1, kProbationsMax);
     reason_ = std::max(reason, probation());
     rounds_left_ = probation_rounds();
@@ -43,6 +48,7 @@ void HealthScore::note_outage(Outage outage) {
 }
 
 void HealthScore::pass_round() {
+    SANDSTORE_CHECK(rounds_left_ <= probation_rounds(), "rounds_left=", rounds_left_, " probations=", probations_);
     if (rounds_left_ > 0) {
         --rounds_left_;
     } else if (++clean_rounds_ >= std::max(kMemoryRoundsMin, probation_rounds())) {

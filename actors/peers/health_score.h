@@ -31,12 +31,12 @@ class HealthScore {
  private:
     uint64_t probation_rounds() const;
 
-    double value_ = 0;
-    uint32_t outage_points_ = 0;  // Not yet forgotten.
-    uint32_t probations_ = 0;     // Likewise.
-    uint64_t rounds_left_ = 0;
-    uint64_t clean_rounds_ = 0;  // Since the last outage or probation, or since one was forgotten.
-    pb::Probation reason_ = pb::PROBATION_NONE;
+    double value_ = 0;            // The moving average of the samples, from 0 to 1.
+    uint32_t outage_points_ = 0;  // Three for each silence and two for each other outage that is not yet forgotten.
+    uint32_t probations_ = 0;     // Those that are not yet forgotten. At least 1 during a probation.
+    uint64_t rounds_left_ = 0;    // Of the current probation, at most probation_rounds(). 0: there is none.
+    uint64_t clean_rounds_ = 0;   // Since the last outage or probation, or since one was forgotten.
+    pb::Probation reason_ = pb::PROBATION_NONE;  // Of the current or the last probation.
 };
 
 }  // namespace sandstore

@@ -25,9 +25,9 @@ class MajorityClock {
     bool is_disputed() const { return !confirmed_us_ && earliest_us_; }
 
  private:
-    std::optional<int64_t> confirmed_us_;
-    std::optional<int64_t> earliest_us_;
-    int64_t floor_us_ = INT64_MIN;
+    std::optional<int64_t> confirmed_us_;  // The base that a majority has confirmed. Once set, it is never empty again.
+    std::optional<int64_t> earliest_us_;   // The base for a dispute. Empty: no majority of the clocks has been known.
+    int64_t floor_us_ = INT64_MIN;         // As given to set_floor().
 };
 
 }  // namespace sandstore

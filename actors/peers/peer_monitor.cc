@@ -4,6 +4,7 @@
 #include <cstdlib>
 #include <utility>
 
+#include "runtime/check.h"
 #include "runtime/members.h"
 #include "runtime/message_of.h"
 #include "runtime/metrics.h"
@@ -60,6 +61,7 @@ void PeerMonitor::receive(Message message, Context& context) {
     }
     switch (message->body_case()) {
         case pb::Envelope::kStartPeers:
+            SANDSTORE_CHECK(rounds_ == 0, "a second start would double the rounds");
             settings_ = message->start_peers();
             disks_.start(settings_);
             return begin_round(context);
@@ -93,6 +95,7 @@ void PeerMonitor::Peer::set_condition(const pb::NodeCondition& next) {
 }
 
 void PeerMonitor::on_peer_up(const pb::PeerUp& up, Context& context) {
+    SANDSTORE_CHECK(up.node_id() != settings_.node_id(), "connected to itself: ", up.node_id());
     Peer& peer = peers_[up.node_id()];
     if (peer.route == pb::PeerView::DIRECT) peer.route = pb::PeerView::DOWN;  // A new process is always announced.
     if (!peer.was_connected) new_link_round_ = rounds_;
@@ -233,6 +236,7 @@ void PeerMonitor::plan_probes() {
         const bool is_due = ++turn % period == 0 || (are_few_late && is_late(entry));
         const bool is_suspected = std::exchange(peer.is_suspected, false);
         peer.rests = !is_due && (is_overloaded || (!is_suspected && peer.is_well() && !needs_all));
+        SANDSTORE_CHECK(!peer.rests || peers_.size() > kAlwaysProbedPeersMax, "peer=", entry.first);
     }
 }
 
@@ -307,7 +311,8 @@ void PeerMonitor::on_probe(const std::string& node, const pb::PeerProbe& probe, 
 }
 
 void PeerMonitor::on_probe_reply(Peer& peer, const pb::PeerProbe& reply, Context& context) {
-    if (!peer.is_connected) return;
+    // A reply from the future is to this node's previous process, before a reboot reset the monotonic clock.
+    if (!peer.is_connected || reply.sent_us() > context.now_us()) return;
     const bool had_clock = peer.clock_base_us.has_value();
     if (!reply.over_bulk()) {
         score_reply(peer, reply.sent_us(), context.now_us());
@@ -404,6 +409,16 @@ void PeerMonitor::choose_route(const std::string& node, Peer& peer, Context& con
     }
 }
 
+void PeerMonitor::check_route(const std::string& node, const Peer& peer) const {
+    SANDSTORE_CHECK((peer.route == pb::PeerView::DIRECT) == (peer.is_connected && !peer.is_silent), "peer=", node,
+                    " route=", pb::PeerView::Route_Name(peer.route));
+    SANDSTORE_CHECK((peer.route == pb::PeerView::RELAYED) == !peer.via.empty(), "peer=", node, " via=", peer.via);
+    if (peer.via.empty()) return;
+    const auto relay = peers_.find(peer.via);
+    SANDSTORE_CHECK(relay != peers_.end() && relay->second.route == pb::PeerView::DIRECT && members_.contains(node),
+                    "peer=", node, " via=", peer.via);
+}
+
 // --- The view
 
 pb::PeerView PeerMonitor::make_view() const {
@@ -412,6 +427,7 @@ pb::PeerView PeerMonitor::make_view() const {
     *view.mutable_condition() = condition_;
     view.set_slow_sync_us(slow_sync_us());
     view.set_metadata_drive(metadata_drives_.contains(settings_.node_id()));
+    view.mutable_voters()->Assign(voters_.begin(), voters_.end());
     size_t lost_voters = 0;
     size_t relayed_voters = 0;
     for (const auto& [node, peer] : peers_) {
@@ -438,9 +454,11 @@ pb::PeerView PeerMonitor::make_view() const {
 
 void PeerMonitor::publish(bool is_due, Context& context) {
     for (auto& [node, peer] : peers_) choose_route(node, peer, context);
+    for (const auto& [node, peer] : peers_) check_route(node, peer);
     judge_clocks(context);
     pb::PeerView view = make_view();
-    const bool has_changed = std::exchange(published_, view.SerializeAsString()) != view.SerializeAsString();
+    const std::string before = std::exchange(published_, view.SerializeAsString());
+    const bool has_changed = before != published_;
     for (const pb::ActorKind actor : kNodeChoosers) {
         if (has_changed) context.send(actor, message_of(view));
     }

@@ -4,6 +4,7 @@
 #include <bit>
 
 #include "actors/peers/peer_monitor.h"
+#include "runtime/check.h"
 #include "runtime/node_condition.h"
 #include "runtime/planted.h"
 
@@ -26,6 +27,7 @@ bool PeerMonitor::is_majority(int64_t nodes) const {
 // --- Peers
 
 void PeerMonitor::score_reply(Peer& peer, uint64_t sent_us, uint64_t now_us) {
+    SANDSTORE_CHECK(sent_us <= now_us, "sent_us=", sent_us, " now_us=", now_us);
     if (!peer.is_silent && peer.reply.is_reply() && peer.unanswered_rounds > settings_.silent_rounds() / 2)
         score_outage(peer, HealthScore::Outage::kStall);
     // The probes that have waited out one stall are one sample, and none if the stall was this node's.
@@ -83,6 +85,9 @@ void PeerMonitor::judge_peers(Context& context) {
         if (is_explained) peer.disputed_rounds.reset();
         if (!is_distrusted && peer.score.probation() == pb::PROBATION_NONE) peer.disputed_rounds = 0;
     }
+    const auto distrusted =
+        std::ranges::count_if(peers_, [](const auto& entry) { return entry.second.verdict != pb::PROBATION_NONE; });
+    SANDSTORE_CHECK(!is_majority(distrusted), "distrusted=", distrusted, " peers=", peers_.size());
 }
 
 bool PeerMonitor::Peer::has_poor_link() const {

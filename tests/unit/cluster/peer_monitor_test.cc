@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "runtime/message_of.h"
+#include "runtime/random.h"
 #include "tests/kit/step_kit.h"
 
 namespace sandstore {
@@ -141,6 +142,55 @@ TEST_F(PeerMonitorTest, a_relay_that_reports_no_restart_leaves_the_record) {
     relay(false);
     connect("c");
     EXPECT_NE(probation(), pb::PROBATION_NONE);
+}
+
+// The monitor asserts its invariants itself. The replies include those to a process from before a reboot.
+TEST(PeerMonitorInvariants, hold_for_any_order_of_events) {
+    for (uint64_t seed = 1; seed <= 20; ++seed) {
+        RandomStream random(seed, 1);
+        const uint64_t peers = seed % 4 == 0 ? 12 : 4;
+        const auto any_peer = [&] { return std::to_string(random.below(peers)); };
+        StepKit kit(std::make_unique<PeerMonitor>(), {pb::ACTOR_PEERS});
+        pb::StartPeers start;
+        start.set_node_id("self");
+        start.set_interval_us(250'000);
+        start.set_silent_rounds(2);
+        start.set_late_us(40'000);
+        kit.deliver(message_of(start));
+        for (int step = 0; step < 1000; ++step) {
+            if (const auto asked = kit.try_take(pb::Envelope::kClusterStatusRequest)) {
+                Message status;
+                auto& members = *status->mutable_cluster_status()->add_nodes()->mutable_raft()->mutable_configuration();
+                members.add_voters("self");
+                for (uint64_t peer = random.below(2); peer < peers; ++peer) members.add_voters(std::to_string(peer));
+                kit.answer(*asked, std::move(status));
+            }
+            kit.drop_effects();
+            Message event;
+            const uint64_t kind = random.below(10);
+            if (kind == 0) {
+                kit.fire_next_timer();
+            } else if (kind < 3) {
+                if (kind == 1) event->mutable_peer_down()->set_node_id(any_peer());
+                if (kind == 2) event->mutable_peer_up()->set_node_id(any_peer());
+                if (kind == 2) event->mutable_peer_up()->set_takes_probes(random.below(8) != 0);
+                kit.deliver(std::move(event));
+            } else {
+                pb::PeerProbe& probe = *event->mutable_peer_probe();
+                probe.set_is_reply(kind != 3);
+                probe.set_over_bulk(kind == 4);
+                probe.set_sent_us(kit.now_us() + 20'000 - random.below(200'000));
+                probe.set_wall_us(kit.wall_us() + random.below(3) * 5'000'000);
+                probe.mutable_condition()->set_stopping(random.below(50) == 0);
+                probe.add_wanted()->set_node_id(any_peer());
+                probe.mutable_wanted(0)->set_is_recent(true);
+                kit.deliver(std::move(event), Address(any_peer(), pb::ACTOR_PEERS));
+            }
+        }
+        kit.drop_effects();
+        kit.deliver(message_of(pb::Drain()));
+        EXPECT_GE(kit.take(pb::Envelope::kPeerView)->peer_view().voters_size(), static_cast<int>(peers));
+    }
 }
 
 TEST(PeerMonitorOfLargeCluster, probes_well_peers_less_often_and_still_finds_a_silent_one) {
