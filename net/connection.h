@@ -69,6 +69,11 @@ class Connection : public std::enable_shared_from_this<Connection>, private Memo
 
     void set_owner(ConnectionOwner* owner) { owner_ = owner; }
     void set_frame_limits(const FrameLimits& limits);
+    // For an accepted connection that becomes a link. It then keeps reading, however much is queued.
+    void set_link_queue(size_t bytes_max) {
+        options_.queue_bytes_max = bytes_max;
+        options_.pause_reading_bytes = 0;
+    }
     // After the handshake: large payloads are read and written by I/O jobs, if this thread has a LoopScheduler.
     void use_io_jobs() { uses_jobs_ = LoopScheduler::current() != nullptr; }
     void set_idle_timeout_us(uint64_t idle_timeout_us);

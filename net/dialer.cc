@@ -52,7 +52,10 @@ void Dialer::on_connected(Connection& connection) {
         hello_.set_access_key(options_.credentials->access_key());
         hello_.set_nonce(options_.credentials->draw_nonce());
     }
+    // What arrives without TLS must be counted, as inbound connections are.
+    hello_.set_offers_two_way(!options_.offered_address.empty() && !plain_);
     Message message = message_of(hello_);
+    if (hello_.offers_two_way()) message->set_from_node("@" + options_.offered_address);
     if (connection.send(message) != Connection::SendResult::kQueued)
         fail(str_cat("cannot send the handshake to ", address_));
 }
@@ -84,6 +87,7 @@ void Dialer::on_message(Connection&, Message message) {
             str_cat(address_, " does not have this cluster's key: all nodes need the same --cluster-key-file");
     } else {
         result.tls_problem = std::move(tls_problem_);
+        if (!hello_.offers_two_way()) result.reply.clear_two_way();
         result.connection = std::move(connection_);
         result.connection->set_owner(nullptr);
         result.connection->set_frame_limits(options_.connection.frame_limits);

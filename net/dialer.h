@@ -20,6 +20,8 @@ struct DialOptions {
     std::string expected_node_id;                    // Empty: any.
     std::shared_ptr<const Credentials> credentials;  // Proven to a server that asks. Null: none.
     bool wants_proof = false;                        // That the server has the same.
+    // For Hello.offers_two_way: this node's own address, which travels as the envelope's from_node. Empty: no offer.
+    std::string offered_address;
 };
 
 class Dialer : private ConnectionOwner {

@@ -39,7 +39,7 @@ Inbound::Inbound(NetContext& net, const TransportOptions& options, uint64_t numb
 }
 
 Inbound::~Inbound() {
-    connection_->close();
+    if (connection_) connection_->close();
 }
 
 std::string Inbound::node() const {
@@ -77,6 +77,7 @@ void Inbound::on_hello(Message message) {
         hello_.set_proof(message->hello().proof());
     } else {
         hello_ = std::move(*message->mutable_hello());
+        if (message->from_node().starts_with('@')) offered_address_ = message->from_node().substr(1);
     }
     awaits_answer_ = true;
     owner_.on_inbound_hello(*this);
@@ -87,6 +88,17 @@ bool Inbound::postpone_hello(uint64_t delay_us) {
     postponed_hello_ = std::make_unique<LoopTimer>(net_.base, [this] { owner_.on_inbound_hello(*this); });
     postponed_hello_->start_us(delay_us);
     return true;
+}
+
+void Inbound::end_postponement() {
+    if (postponed_hello_ && awaits_answer_ && !challenged()) postponed_hello_->start_us(0);
+}
+
+std::shared_ptr<Connection> Inbound::hand_over(pb::HelloReply reply) {
+    Message answer = message_of(std::move(reply));
+    if (connection_->send(answer) != Connection::SendResult::kQueued) return nullptr;
+    connection_->set_owner(nullptr);
+    return std::move(connection_);
 }
 
 std::string Inbound::transcript(Prover prover) const {

@@ -38,10 +38,15 @@ class Inbound : private ConnectionOwner {
     void answer_hello(pb::HelloReply reply);
     // Reports the hello to the owner again after `delay_us`. Returns false, and does nothing, if it has done so before.
     bool postpone_hello(uint64_t delay_us);
+    void end_postponement();  // Reports a hello that is still postponed from the loop, without further delay.
+    // Instead of answer_hello(): sends the reply and gives up the connection, whose owner must be set. Returns null if
+    // it has failed. Only the destructor and number() may be used afterwards.
+    std::shared_ptr<Connection> hand_over(pb::HelloReply reply);
 
     uint64_t number() const { return number_; }
-    bool greeted() const { return greeted_; }          // A hello was accepted.
-    const pb::Hello& hello() const { return hello_; }  // As it was said; true once greeted.
+    bool greeted() const { return greeted_; }                                // A hello was accepted.
+    const pb::Hello& hello() const { return hello_; }                        // As it was said; true once greeted.
+    const std::string& offered_address() const { return offered_address_; }  // As in DialOptions.
     bool challenged() const { return !challenge_.challenge().empty(); }
     std::string transcript(Prover prover) const;
     bool is_operator() const { return greeted_ && hello_.kind() == pb::Hello::OPERATOR; }
@@ -74,6 +79,7 @@ class Inbound : private ConnectionOwner {
     bool greeted_ = false;
     uint64_t unanswered_ = 0;  // Requests that have no reply yet.
     pb::Hello hello_;
+    std::string offered_address_;
     pb::HelloReply challenge_;
     bool awaits_answer_ = false;  // To its hello.
     LoopTimer hello_timer_;

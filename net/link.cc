@@ -5,6 +5,7 @@
 #include <random>
 #include <utility>
 
+#include "runtime/check.h"
 #include "runtime/node_addresses.h"
 #include "runtime/text.h"
 
@@ -73,8 +74,26 @@ void Link::retry_now() {
 
 void Link::leave_ousted_peer() {
     if (!up() || !names_.ousted_storages.contains(server_storage_)) return;
-    leave(ousted_peer_problem(address_));
+    reconnect(ousted_peer_problem(address_));
+}
+
+void Link::reconnect(const std::string& why) {
+    leave(why);
     wait_and_retry();
+}
+
+void Link::adopt(std::shared_ptr<Connection> connection, const pb::Hello& hello) {
+    SANDSTORE_CHECK(!dialing() && hello.node_id() == config_.node, "peer=", config_.node, " caller=", hello.node_id());
+    leave("the peer has connected again");
+    has_timed_out_ = is_refused_ = has_failed_handshake_ = false;
+    takes_probes_ = takes_request_link_ = true;  // The offer implies both.
+    starting_backoff_us_ = 0;
+    server_storage_ = hello.storage();
+    server_id_ = hello.node_id();
+    use_ = Use::kAdopted;
+    connection->set_frame_limits({.grow_with_data = false});
+    connection->set_link_queue(config_.queue_bytes_max);
+    come_up(std::move(connection), hello.software_version(), "");
 }
 
 void Link::dial() {
@@ -91,6 +110,7 @@ void Link::dial() {
     dial.expected_node_id = config_.expected_node_id;
     dial.credentials = options_.credentials;
     dial.wants_proof = options_.gate && options_.gate->is_required();
+    if (config_.kind == pb::Hello::PEER_CONTROL && !has_been_up_) dial.offered_address = owner_.address_to_offer();
     pb::Hello hello = make_hello(config_.kind, names_);
     hello.set_for_requests(config_.for_requests);
     dialer_ = std::make_unique<Dialer>(net_, resolver_, dial, address_, std::move(hello),
@@ -133,22 +153,29 @@ void Link::on_dialed(Dialer::Result result) {
         result.connection->close();
         return dial_failed(ousted_peer_problem(address_), false);
     }
-    connection_ = std::move(result.connection);
+    server_id_ = result.reply.node_id();
+    use_ = result.reply.two_way() ? Use::kShared : Use::kOneWay;
+    come_up(std::move(result.connection), result.reply.software_version(), result.tls_problem);
+}
+
+void Link::come_up(std::shared_ptr<Connection> connection, const std::string& version, const std::string& tls_problem) {
+    connection_ = std::move(connection);
     connection_->set_owner(this);
     if (config_.kind == pb::Hello::PEER_BULK && !config_.for_requests) connection_->use_io_jobs();
     connection_->set_idle_timeout_us(config_.idle_timeout_us);
     state_ = State::kUp;
-    server_id_ = result.reply.node_id();
+    has_been_up_ = true;
     backoff_us_ = options_.retry_min_us;
     problem_.clear();
+    has_refused_message = false;
     net_.log(config_.keep_up ? LogLevel::kInfo : LogLevel::kDebug, "connected",
              {{"peer", config_.node},
               {"link", kind_name(config_)},
               {"address", connection_->remote()},
-              {"version", result.reply.software_version()}});
-    if (!result.tls_problem.empty()) {
+              {"version", version}});
+    if (!tls_problem.empty()) {
         net_.log(config_.keep_up ? LogLevel::kWarning : LogLevel::kDebug, "connected without TLS",
-                 {{"peer", config_.node}, {"link", kind_name(config_)}, {"error", result.tls_problem}});
+                 {{"peer", config_.node}, {"link", kind_name(config_)}, {"error", tls_problem}});
     }
     send_pending();
     owner_.on_link_up(*this);
@@ -165,6 +192,7 @@ void Link::dial_failed(const std::string& why, bool peer_absent) {
     }
     wait_and_retry();
     give_back_pending(why);
+    owner_.on_link_dial_failed(*this, why);
 }
 
 void Link::wait_and_retry() {
@@ -202,7 +230,7 @@ void Link::on_closed(Connection& connection, const std::string& why) {
 }
 
 void Link::on_message(Connection& connection, Message message) {
-    if (!is_machine_local(connection.remote()))
+    if (!is_two_way() && !is_machine_local(connection.remote()))
         replace_machine_local_addresses(&message.envelope(), server_id_, address_);
     owner_.on_link_message(*this, std::move(message));
 }

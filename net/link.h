@@ -20,8 +20,10 @@ class Link;
 class LinkOwner {
  public:
     virtual ~LinkOwner() = default;
+    virtual std::string address_to_offer() const = 0;  // For a control link, as in DialOptions.
     virtual void on_link_up(Link& link) = 0;
     virtual void on_link_down(Link& link, const std::string& why) = 0;  // Was up before.
+    virtual void on_link_dial_failed(Link& link, const std::string& why) = 0;
     virtual void on_link_message(Link& link, Message message) = 0;
     virtual void on_link_undeliverable(Link& link, Message message, std::string_view reason, pb::StatusCode code,
                                        const std::string& why) = 0;
@@ -53,6 +55,9 @@ class Link : private ConnectionOwner {
     void retry_now();                              // There is reason to believe that it works now.
     void connect() { dial(); }                     // An idle link, before it has anything to send.
     void leave_ousted_peer();                      // Call when LocalNames::ousted_storages has changed.
+    void reconnect(const std::string& why);        // Ends the connection, and dials after the usual pause.
+    // Uses the connection that the peer has made with `hello`, in place of any other. The link must not be dialing.
+    void adopt(std::shared_ptr<Connection> connection, const pb::Hello& hello);
     void send(Message message);
     std::vector<Message> take_pending(pb::ActorKind to);             // Those that wait for the connection.
     bool takes_probes() const { return takes_probes_; }              // From the latest handshake.
@@ -65,15 +70,21 @@ class Link : private ConnectionOwner {
     // The last attempt reached the server, but TLS failed or the server refused the greeting, for any reason.
     bool has_failed_handshake() const { return has_failed_handshake_; }
     bool up() const { return state_ == State::kUp; }
+    bool is_two_way() const { return up() && use_ != Use::kOneWay; }  // The peer sends on this connection too.
+    bool is_adopted() const { return up() && use_ == Use::kAdopted; }
     bool dialing() const { return state_ == State::kDialing; }
     bool idle() const { return state_ == State::kIdle; }
     bool flushed() const { return pending_.empty() && (!connection_ || connection_->queued_messages() == 0); }
 
+    bool has_refused_message = false;  // Set by the owner, which warns once for each connection.
+
  private:
     enum class State { kIdle, kDialing, kUp, kWaiting };
+    enum class Use { kOneWay, kShared, kAdopted };  // kShared: this side has dialed, and the peer has adopted.
 
     void dial();
     void on_dialed(Dialer::Result result);
+    void come_up(std::shared_ptr<Connection> connection, const std::string& version, const std::string& tls_problem);
     void dial_failed(const std::string& why, bool peer_absent);
     void wait_and_retry();
     void hold(Message message);
@@ -94,6 +105,8 @@ class Link : private ConnectionOwner {
     LinkConfig config_;
     LinkOwner& owner_;
     State state_ = State::kIdle;
+    Use use_ = Use::kOneWay;  // Of the latest connection.
+    bool has_been_up_ = false;
     std::string server_id_;  // From the latest handshake.
     uint64_t server_storage_ = 0;
     bool takes_probes_ = false;

@@ -1,6 +1,10 @@
 #include "net/self_probe.h"
 
+#include "runtime/node_addresses.h"
+
 namespace sandstore {
+
+constexpr uint64_t kAddressConfirmedUs = 120'000'000;  // Later, the address may have passed to a successor.
 
 SelfProbe::SelfProbe(NetContext& net, Resolver& resolver, const TransportOptions& options, const LocalNames& names,
                      std::string address, OnDuplicate on_duplicate)
@@ -28,6 +32,10 @@ void SelfProbe::on_answer(Dialer::Result result) {
     if (result.connection) result.connection->close();
     const pb::HelloReply& reply = result.reply;
     if (reply.node_id() == names_.node_id && !reply.instance_id().empty()) {
+        // A name that /etc/hosts maps to the loopback interface leads every clone of the machine to itself.
+        if (reply.instance_id() == names_.instance_id && result.connection &&
+            is_machine_local(result.connection->remote()) == is_machine_local(address_))
+            confirmed_until_us_ = net_.host.now_us() + kAddressConfirmedUs;
         if (reply.instance_id() != names_.instance_id) on_duplicate_(reply.instance_id());
         return;  // It is us, or it is settled.
     }

@@ -20,6 +20,10 @@ class SelfProbe {
     SelfProbe(NetContext& net, Resolver& resolver, const TransportOptions& options, const LocalNames& names,
               std::string address, OnDuplicate on_duplicate);
 
+    bool awaits_first_answer() const { return asked_ == 0 || (asked_ == 1 && dialer_ != nullptr); }
+    // Returns the address if this process has responded there in the last two minutes, and otherwise "".
+    std::string confirmed_address() const { return net_.host.now_us() < confirmed_until_us_ ? address_ : ""; }
+
  private:
     void ask();
     void on_answer(Dialer::Result result);
@@ -31,6 +35,7 @@ class SelfProbe {
     std::string address_;
     OnDuplicate on_duplicate_;
     uint32_t asked_ = 0;
+    uint64_t confirmed_until_us_ = 0;
     LoopTimer timer_;
     std::unique_ptr<Dialer> dialer_;
 };

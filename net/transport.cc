@@ -17,6 +17,7 @@ namespace {
 constexpr uint64_t kDrainTimeoutUs = 1'000'000;  // For the Drain message.
 constexpr uint64_t kHeadStartUs = 4'000, kSecureHeadStartUs = 30'000, kNextRivalUs = 200'000;
 constexpr size_t kEagerPeersMax = 8;
+constexpr uint32_t kLightMessagesPerSecond = 16;
 constexpr LocalAddress kSelf{pb::PORT_TRANSPORT, 0};
 
 // What has meaning on one side of the wire only is not sent.
@@ -102,6 +103,9 @@ void Transport::on_start_transport(const pb::StartTransport& start) {
     names_.founding = start.founding();
     names_.storage = start.storage();
     for (const auto& [id, address] : members_) add_peer(id, address);
+    for (const auto& [number, inbound] : inbound_) {
+        if (inbound->hello().offers_two_way()) inbound->end_postponement();
+    }
     start_self_probe();
 }
 
@@ -151,6 +155,8 @@ void Transport::on_configuration_changed(const pb::ConfigurationChanged& change)
         const auto known = members_.find(id);
         if (known != members_.end() && names_.started()) add_peer(id, known->second);
     }
+    is_voter_ = std::ranges::count(configuration.voters(), names_.node_id) > 0;
+    if (is_voter_) test_addresses_of_adopted_peers();
     if (!change.committed()) return;
     for (const std::string& id : once_configured_) {
         if (!configured_.contains(id)) retire_later(id);
@@ -373,7 +379,8 @@ void Transport::send_to_peer(Message message) {
         return undeliverable(message, "not_connected", pb::STATUS_UNAVAILABLE,
                              str_cat("not connected to ", peer.control->node()));
     }
-    if (is_routine && awaits_first_use(peer) && !is_bulk_message(message.envelope(), message.payload.size()))
+    if (awaits_first_use(peer) && !is_bulk_message(message.envelope(), message.payload.size()) &&
+        (is_routine || (peer.control->up() && count_light_use(peer))))
         return peer.control->send(std::move(message));
     if (!peer.requests || !peer.requests->up()) return peer.bulk->send(std::move(message));
     // This probe ends a detour. It vouches for both connections, which TCP recovers at different times.
@@ -414,12 +421,13 @@ void Transport::add_peer(const std::string& id, const std::string& address) {
 }
 
 void Transport::dial_first(const std::string& id, Link& control) {
-    if (members_.size() <= kEagerPeersMax + 1) return control.connect();
+    if (!is_large_cluster()) return control.connect();
     const auto control_of = [this](const std::string& peer) {
         const auto found = peers_.find(peer);
         return found == peers_.end() ? nullptr : found->second.control.get();
     };
-    if (!dial_pacer_) dial_pacer_ = std::make_unique<DialPacer>(net_, names_.node_id, control_of);
+    const auto must_wait = [this](const std::string& peer) { return may_share_soon(peer); };
+    if (!dial_pacer_) dial_pacer_ = std::make_unique<DialPacer>(net_, names_.node_id, control_of, must_wait);
     dial_pacer_->add(id);
 }
 
@@ -495,10 +503,23 @@ void Transport::tell_actors_down(const std::string& node, const std::string& why
     }
 }
 
+bool Transport::is_large_cluster() const {
+    return members_.size() > kEagerPeersMax + 1;
+}
+
 // A large cluster would spend most of its start on TLS handshakes. There, the links other than the control link are
-// dialed when the first message needs them, and are kept up from then on.
+// dialed for the first large message, or for more small ones than an idle node sends. They are kept up from then on.
 bool Transport::awaits_first_use(const Peer& peer) const {
     return peers_.size() > kEagerPeersMax && peer.bulk->idle();
+}
+
+// Returns false if the peer gets too many small messages for the control link.
+bool Transport::count_light_use(Peer& peer) {
+    if (const uint64_t now_us = net_.host.now_us(); now_us >= peer.light_since_us + 1'000'000) {
+        peer.light_since_us = now_us;
+        peer.light_messages = 0;
+    }
+    return ++peer.light_messages <= kLightMessagesPerSecond;
 }
 
 void Transport::on_link_up(Link& link) {
@@ -522,7 +543,12 @@ void Transport::on_link_down(Link& link, const std::string& why) {
 }
 
 void Transport::on_link_message(Link& link, Message message) {
-    // Peers answer over connections of their own; only servers answer here.
+    if (link.is_two_way()) {
+        const std::string refusal = refuse_from_peer(message.envelope());
+        if (refusal.empty()) return deliver_from(link.node(), std::move(message));
+        return refuse_peer_message(link, message, refusal);
+    }
+    // Other peers answer over connections of their own; only servers answer here.
     const bool from_server = link.kind() == options_.client_kind;
     const std::string refusal =
         from_server ? refuse_from_server(message.envelope()) : "no messages are expected on this connection";

@@ -19,8 +19,9 @@
 //   what comes in over connections, with from_node set to who is really there: a node id, "~N" or "@host:port"
 //
 // To each peer there are three connections of ours: control for Raft, bulk for chunks and other large messages, and one
-// for small requests (message_policy.h); replies take the same ways. Releases before 0.5 have only the first two. It
-// relies on PortHost::deliver() and its like to queue, never to run an actor from inside.
+// for small requests (message_policy.h); replies take the same ways. Releases before 0.5 have only the first two. In a
+// large cluster the last two are dialed only once they are needed, and two nodes may share one control connection
+// (transport_two_way.cc). It relies on PortHost::deliver() and its like to queue, never to run an actor from inside.
 #pragma once
 
 #include <functional>
@@ -78,7 +79,7 @@ class Transport : public Port, private LinkOwner, private InboundOwner {
     size_t inbound_connections() const { return inbound_.size(); }
     uint64_t last_inbound() const { return last_inbound_; }  // Accepted connections are numbered from 1.
     // Closes one connection, with a number up to `last`, that a certificate or the cluster key has opened, so that its
-    // caller has to authenticate again. Returns false if none is left.
+    // caller has to authenticate again. Two-way links are closed last. Returns false if none is left.
     bool close_privileged_inbound(uint64_t last);
 
  private:
@@ -89,6 +90,8 @@ class Transport : public Port, private LinkOwner, private InboundOwner {
         std::unique_ptr<Link> requests;  // Null unless the peer supports it. `bulk` is the fallback.
         uint64_t inbound_bulk = 0;       // Number of the connection that the peer's own bulk comes over; 0: none.
         uint64_t inbound_requests = 0;   // Likewise.
+        uint64_t light_since_us = 0;     // The start of the current second,
+        uint32_t light_messages = 0;     // and the small messages in it that `control` has carried for the other links.
     };
 
     // Messages to the port itself.
@@ -111,7 +114,9 @@ class Transport : public Port, private LinkOwner, private InboundOwner {
     void end_race(const Link& winner);
 
     // Peers.
+    bool is_large_cluster() const;
     bool awaits_first_use(const Peer& peer) const;
+    bool count_light_use(Peer& peer);
     void dial_first(const std::string& id, Link& control);
     void add_peer(const std::string& id, const std::string& address);
     std::unique_ptr<Link> make_link(LinkConfig config);
@@ -131,6 +136,16 @@ class Transport : public Port, private LinkOwner, private InboundOwner {
                                const std::string& why) override;
     void on_link_flushed(Link& link) override;
 
+    // One control connection for both directions (transport_two_way.cc).
+    bool uses_two_way_links() const;
+    std::string address_to_offer() const override;
+    bool may_share_soon(const std::string& id) const;  // The peer's offer is in the handshake, or ours is not ready.
+    bool may_adopt(const Inbound& inbound) const;
+    void adopt(Inbound& inbound, pb::HelloReply reply);  // Destroys `inbound`.
+    void test_addresses_of_adopted_peers();
+    void on_link_dial_failed(Link& link, const std::string& why) override;
+    bool close_two_way_link(const std::string& why);  // False: there is none.
+
     // Incoming (transport_inbound.cc).
     void on_accept(int socket, std::string remote);
     pb::Status admit(const pb::Hello& hello);
@@ -146,6 +161,8 @@ class Transport : public Port, private LinkOwner, private InboundOwner {
     void note_refusal(const Inbound& inbound, const pb::Hello& hello, const pb::Status& status);
     void on_inbound_message(Inbound& inbound, Message message) override;
     void refuse_message(Inbound& inbound, const Message& message, const std::string& why);
+    void refuse_peer_message(Link& link, const Message& message, const std::string& why);
+    void answer_refused(const std::string& node, const Message& message, const std::string& why);
     void on_inbound_flushed(Inbound& inbound) override;
     void on_inbound_closed(Inbound& inbound, const std::string& why) override;
     void deliver_from(const std::string& node, Message message);
@@ -166,6 +183,7 @@ class Transport : public Port, private LinkOwner, private InboundOwner {
     std::set<std::string> configured_;            // In Raft's configuration,
     std::set<std::string> once_configured_;       // and in an earlier one that we have seen.
     std::map<std::string, uint64_t> retiring_;    // When the connections to it end.
+    bool is_voter_ = false;                       // Of the root group, in the latest configuration.
     LoopTimer retire_timer_;
     std::map<std::string, Peer> peers_;
     std::unique_ptr<DialPacer> dial_pacer_;                 // Only in a large cluster.

@@ -89,7 +89,7 @@ bool Transport::close_privileged_inbound(uint64_t last) {
         on_inbound_closed(inbound, "the cluster's keys were replaced");
         return true;
     }
-    return false;
+    return close_two_way_link("the cluster's keys were replaced");
 }
 
 void Transport::count_inbound() {
@@ -132,6 +132,8 @@ void Transport::on_inbound_hello(Inbound& inbound) {
     const bool yields =
         hello.kind() == pb::Hello::CLIENT && options_.prefers_other_servers && options_.prefers_other_servers();
     if (yields && inbound.postpone_hello(options_.postpone_hello_us)) return;
+    // A refusal would waste the handshake, and the nodes of a large cluster start within seconds of each other.
+    if (hello.offers_two_way() && !names_.started() && inbound.postpone_hello(options_.hello_timeout_us / 2)) return;
     pb::HelloReply reply = answer_hello(hello, names_);
     reply.set_takes_probes(options_.has_peer_monitor);
     reply.set_takes_request_link(options_.takes_request_link);
@@ -190,6 +192,8 @@ void Transport::conclude_hello(Inbound& inbound, pb::HelloReply reply) {
     if (reply.status().code() != pb::STATUS_OK) {
         note_refusal(inbound, hello, reply.status());
         if (observer_ != nullptr && is_of_client(hello)) observer_->on_refused(inbound, reply.status());
+    } else if (may_adopt(inbound)) {
+        return adopt(inbound, std::move(reply));
     } else if (!is_of_client(hello) && hello.kind() != pb::Hello::PROBE) {
         note_peer_hello(inbound, hello);
     }
@@ -262,9 +266,20 @@ void Transport::refuse_message(Inbound& inbound, const Message& message, const s
                  {{"from", inbound.node()}, {"address", inbound.remote()}, {"error", why}});
         inbound.warned = true;
     }
+    answer_refused(inbound.node(), message, why);
+}
+
+void Transport::refuse_peer_message(Link& link, const Message& message, const std::string& why) {
+    net_.count_refused("message_from_peer");
+    if (!std::exchange(link.has_refused_message, true))
+        net_.log(LogLevel::kWarning, "message refused", {{"from", link.node()}, {"error", why}});
+    answer_refused(link.node(), message, why);
+}
+
+void Transport::answer_refused(const std::string& node, const Message& message, const std::string& why) {
     if (message->request_id() == 0) return;
     Message answer = answer_to(message.envelope(), request_failed(pb::STATUS_INVALID_ARGUMENT, why));
-    answer->set_to_node(inbound.node());
+    answer->set_to_node(node);
     route(std::move(answer));
 }
 
