@@ -1,7 +1,9 @@
 #include "client/client_actor.h"
 
 #include <algorithm>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "runtime/message_of.h"
 #include "runtime/status_reason.h"
@@ -13,6 +15,22 @@ namespace {
 
 constexpr uint64_t kDrainOperation = 0;  // The owner of the call that closes the session.
 
+// A client tries its servers in turn for a stale read, and while there is no leader. Most nodes of a large cluster have
+// no copy of the root group, and asking them would connect every node to all others. So a client inside such a node
+// asks the voters.
+void ask_only_voters(const pb::PeerView& view, const ClientSettings& settings, Calls* calls, Context& context) {
+    constexpr size_t kAllAskedNodesMax = 9;
+    if (settings.peers.size() <= kAllAskedNodesMax) return;
+    std::vector<std::string> voters;
+    bool are_known = true;
+    for (const auto& [address, node] : settings.peers) {
+        if (std::ranges::count(view.voters(), node) == 0) continue;
+        are_known = are_known && calls->has_servers() && calls->finder().server(voters.size()) == address;
+        voters.push_back(address);
+    }
+    if (!are_known) calls->start(settings, voters, context);
+}
+
 }  // namespace
 
 void ClientActor::receive(Message message, Context& context) {
@@ -21,6 +39,7 @@ void ClientActor::receive(Message message, Context& context) {
         case pb::Envelope::kStartClient:
             return on_start_client(message->start_client(), context);
         case pb::Envelope::kPeerView:
+            ask_only_voters(message->peer_view(), settings_, &calls_, context);
             return calls_.set_view(message->peer_view());
         case pb::Envelope::kTimerFired:
             return on_timer_fired(message->timer_fired(), context);

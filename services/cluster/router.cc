@@ -8,7 +8,7 @@ namespace {
 
 constexpr uint64_t kRootRetryMinMs = 2, kRootRetryMaxMs = 50;
 constexpr size_t kSmallClusterNodes = 9;
-constexpr uint64_t kAwaitPeersUs = 200'000;
+constexpr uint64_t kAwaitVotersUs = 200'000;
 
 }  // namespace
 
@@ -41,12 +41,13 @@ Task<Message> Router::ask_client(Message request, uint64_t timeout_us) {
         }
         timeout_us = backoff.deadline.left_us() + 1;
     }
-    // A node that has not joined yet knows no peer. In a large cluster, its retries would only hold up the founders.
-    const auto awaits_peers = [this] {
+    // A node that has not joined yet knows no voter. In a large cluster, its retries would only hold up the founders.
+    const auto awaits_voters = [this] {
         return !world_.is_outside && world_.nodes.size() > kSmallClusterNodes &&
-               world_.dispatcher.peers().view().peers().empty();
+               world_.dispatcher.peers().view().voters().empty();
     };
-    for (; timeout_us > 2 * kAwaitPeersUs && awaits_peers(); timeout_us -= kAwaitPeersUs) co_await sleep(kAwaitPeersUs);
+    for (; timeout_us > 2 * kAwaitVotersUs && awaits_voters(); timeout_us -= kAwaitVotersUs)
+        co_await sleep(kAwaitVotersUs);
     const LocalAddress address{pb::ACTOR_CLIENT};
     if (!world_.is_outside && client_nodes_ != world_.nodes) {
         if (!client_nodes_) world_.dispatcher.add_actor({address, world_.make_client});
@@ -55,15 +56,13 @@ Task<Message> Router::ask_client(Message request, uint64_t timeout_us) {
         start.set_hedges_reads(true);
         start.set_retry_min_ms(kRootRetryMinMs);
         start.set_retry_max_ms(kRootRetryMaxMs);
-        // Without a leader the client tries its servers in turn, and all nodes would connect to all others. Any node
-        // names the leader, and the leader names the voters, so this node and a few others are enough.
-        constexpr size_t kOtherServers = 5;
-        const size_t stride = std::max<size_t>(world_.nodes.size() / kOtherServers, 1);
-        const auto own = static_cast<size_t>(std::ranges::count_if(
-            world_.nodes, [this](const auto& node) { return node.first < world_.dispatcher.node_id(); }));
-        size_t place = 0;
+        // In a large cluster the client turns to the voters as soon as it has the view. Until then this node is enough,
+        // because any node names the leader.
+        const bool asks_all =
+            world_.nodes.size() <= kSmallClusterNodes || !world_.nodes.contains(world_.dispatcher.node_id());
+        client_view_ = 0;
         for (const auto& [id, at] : world_.nodes) {
-            if (place++ % stride == own % stride) start.add_servers(at);
+            if (asks_all || id == world_.dispatcher.node_id()) start.add_servers(at);
             pb::Member* member = start.add_members();
             member->set_id(id);
             member->set_address(at);

@@ -6,6 +6,8 @@ namespace sandstore::etcd {
 namespace {
 
 constexpr uint64_t kKeyspaceSampleUs = 3'000'000;
+// While there is no keyspace, each sample is a lookup at the root group's leader. This bounds them to four a second.
+constexpr uint64_t kKeyspaceLookupPerNodeUs = 250'000;
 
 void publish_keyspace(const pb::KeyspaceResult& state, MetricsRegistry& metrics) {
     const auto set = [&metrics](std::string_view name, std::string_view help, auto value) {
@@ -35,11 +37,16 @@ Task<> sample_keyspace(cluster::Router& router, KeyspaceClient& client, const Wa
     Gauge& watchers = metrics.gauge("sandstore_etcd_api_watchers", "Watches of etcd keys on this node.");
     publish_keyspace({}, metrics);
     Errands updates;
+    uint64_t next_lookup_us = 0;
     while (true) {
         co_await router.sleep(kKeyspaceSampleUs);
         watchers.set(static_cast<double>(watches.size()));
+        if (router.now_us() < next_lookup_us) continue;
         const cluster::Location found = co_await router.locate(keyspace::kTable, cluster::GroupClient::Order::kRead);
-        if (!found.group) publish_keyspace({}, metrics);
+        if (!found.group) {
+            publish_keyspace({}, metrics);
+            next_lookup_us = router.now_us() + kKeyspaceLookupPerNodeUs * router.world().nodes.size();
+        }
         if (found.nodes.empty()) continue;
         Message query;
         query->mutable_query()->set_stale(true);
