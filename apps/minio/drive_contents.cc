@@ -100,6 +100,7 @@ DriveContents inspect_drive(const ServerDirectory& drive, const RootSeal* seal) 
         found.is_marked_new = is_on_drive(new_drive_mark(drive.path)) && has_new_drive_mark(drive.path);
         found.bytes = file_system_bytes(drive.path);
         found.missing_mount = escape_invalid_utf8(missing_mount(drive.path));
+        found.bare_mount_point = escape_invalid_utf8(bare_mount_point(drive.path));
         found.is_mount_point = is_mount_point(drive.path);
     } else {
         found.keys = keys_on_drive(drive, seal);
@@ -148,7 +149,8 @@ DriveContents DriveContents::from_json(const Json::Value& json) {
             json["device"].asUInt64(),
             json["inode"].asUInt64(),
             json["bytes"].asUInt64(),
-            json["hidden"].asBool()};
+            json["hidden"].asBool(),
+            json["bare_mount_point"].asString()};
 }
 
 Json::Value DriveContents::to_json() const {
@@ -166,6 +168,7 @@ Json::Value DriveContents::to_json() const {
     json["inode"] = Json::UInt64{inode};
     json["bytes"] = Json::UInt64{bytes};
     json["hidden"] = is_hidden;
+    json["bare_mount_point"] = bare_mount_point;
     return json;
 }
 

@@ -36,6 +36,7 @@ struct DriveContents {
     uint64_t bytes = 0;  // Of an empty directory: the size of its file system.
     // It has a server's data, but below the mount that was last served. It counts as empty, and as a missing mount.
     bool is_hidden = false;
+    std::string bare_mount_point = {};  // Of an empty directory, as in mounts.h.
 };
 
 std::string new_drive_mark(const std::string& directory);  // Its path.

@@ -227,6 +227,14 @@ std::string DriveSet::why_not_new() const {
         }
         return false;
     };
+    // A trial begins with one directory such as /data, or with several below the same one, such as /tmp.
+    const auto has_own_bare_mount_point = [this](const DriveContents& found) {
+        const auto is_same = [&found](const Drive& other) {
+            return other.contents.value().bare_mount_point == found.bare_mount_point;
+        };
+        return !found.bare_mount_point.empty() && std::ranges::count_if(drives_, is_same) == 1 &&
+               (drives_.size() > 1 || wishes_.form == HostForm::kListed);
+    };
     for (size_t i = 0; i < drives_.size(); ++i) {
         const DriveContents& found = drives_[i].contents.value();
         if (found.is_marked_new) continue;
@@ -236,6 +244,8 @@ std::string DriveSet::why_not_new() const {
         if (sign.empty() && wishes_.form == HostForm::kConfigured) sign = "it is one of this host's drives";
         if (sign.empty() && !wishes_.mixes_mounts && !found.is_mount_point && is_beside_mount(i))
             sign = "the drives beside it are mount points";
+        if (sign.empty() && !wishes_.mixes_mounts && has_own_bare_mount_point(found))
+            sign = str_cat(found.bare_mount_point, " looks like a mount point, and is on the system's disk");
         if (!sign.empty())
             return str_cat(wishes_.paths[i], " is empty, but ", sign, ". ", advice_on_empty(wishes_.paths[i]));
     }

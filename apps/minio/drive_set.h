@@ -32,7 +32,7 @@ struct HostWishes {
     std::set<size_t> metadata_drives = {};  // Indexes into `paths`. Empty: SSDs among more spinning drives are.
     std::string new_server = {};            // A random HostRecord::server, in case the host is new.
     bool has_default_credentials = false;
-    bool mixes_mounts = false;     // A plain directory beside mount points is no sign of a missing mount.
+    bool mixes_mounts = false;     // Where plain directories are is no sign of a missing mount.
     std::string single_node = {};  // The node ID with which a single directory was served.
     std::string name = {};         // Unless kAlone: the host's,
     HostPort first_address = {};   // and where the others reach its drive number 1.

@@ -53,6 +53,12 @@ std::string resolved_directory(const std::string& directory) {
     return without_final_slash(error ? absolute : resolved);
 }
 
+std::filesystem::path nearest_existing(const std::string& directory) {
+    std::filesystem::path existing = resolved_directory(directory) + "/";
+    while (!exists(existing) && existing.has_relative_path()) existing = existing.parent_path();
+    return existing;
+}
+
 MountPlace present_place(const std::string& path) {
     return place_in_mounts(path, text_of_system_file("/proc/self/mountinfo"));
 }
@@ -111,12 +117,13 @@ MountPlace place_in_mounts(const std::string& path, std::string_view mountinfo) 
     MountPlace place{"", path + "/"};
     std::istringstream lines{std::string(mountinfo)};
     for (std::string line; std::getline(lines, line);) {
-        std::string skipped, root, point;
-        std::istringstream(line) >> skipped >> skipped >> skipped >> root >> point;
+        std::string skipped, device, root, point;
+        std::istringstream(line) >> skipped >> skipped >> device >> root >> point;
         if (point.empty()) continue;
         point = without_final_slash(unescaped_mount_path(point));
         if (!is_at_or_below(path, point) || point.size() < place.mount_point.size()) continue;
-        place = {point, str_cat(without_final_slash(unescaped_mount_path(root)), path.substr(point.size()), "/")};
+        place = {point, str_cat(without_final_slash(unescaped_mount_path(root)), path.substr(point.size()), "/"),
+                 device};
     }
     return place;
 }
@@ -143,6 +150,31 @@ std::string why_mount_is_missing(const std::string& path, const MountPlace& plac
     const bool is_below = !former_inner_path.empty() && place.inner_path.size() > former_inner_path.size() &&
                           place.inner_path.ends_with(former_inner_path);
     return is_below ? "a file system was mounted there when it was last served" : "";
+}
+
+std::string path_on_system_disk(const std::string& path, std::string_view mountinfo) {
+    const MountPlace place = place_in_mounts(path, mountinfo);
+    if (place.mount_point.empty()) return path;
+    // A container's engine mounts /etc/hosts from its own directory. If that is below /var/lib on its file system, then
+    // this is the machine's root file system, or on Btrfs a subvolume of it.
+    const MountPlace hosts = place_in_mounts("/etc/hosts", mountinfo);
+    const size_t root_bytes = hosts.inner_path.find("/var/lib/");
+    if (root_bytes == std::string::npos || hosts.device != place.device) return "";
+    if (!is_at_or_below(place.inner_path, hosts.inner_path.substr(0, root_bytes))) return "";
+    return without_final_slash(place.inner_path.substr(root_bytes));
+}
+
+bool is_usual_mount_point(const std::string& system_path) {
+    if (system_path.starts_with("/mnt/") || system_path.starts_with("/media/")) return true;
+    return system_path.size() > 1 && system_path.find('/', 1) == std::string::npos;
+}
+
+std::string bare_mount_point(const std::string& directory) {
+    const std::string existing = without_final_slash(nearest_existing(directory));
+    std::error_code error;
+    if (existing.empty() || !std::filesystem::is_empty(existing, error)) return "";
+    const std::string own = path_on_system_disk(existing, text_of_system_file("/proc/self/mountinfo"));
+    return is_usual_mount_point(own) ? own : "";
 }
 
 std::string missing_mount(const std::string& directory) {
@@ -192,10 +224,8 @@ bool has_current_file(const std::string& directory, const std::string& file) {
 }
 
 uint64_t file_system_bytes(const std::string& directory) {
-    std::filesystem::path existing = resolved_directory(directory) + "/";
-    while (!exists(existing) && existing.has_relative_path()) existing = existing.parent_path();
     std::error_code error;
-    const std::filesystem::space_info space = std::filesystem::space(existing, error);
+    const std::filesystem::space_info space = std::filesystem::space(nearest_existing(directory), error);
     return error ? 0 : space.capacity;
 }
 

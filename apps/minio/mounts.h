@@ -14,7 +14,8 @@ namespace sandstore {
 // Where a path is, according to /proc/self/mountinfo.
 struct MountPlace {
     std::string mount_point;
-    std::string inner_path;  // From the root of its file system. It also sees through a container's bind mount.
+    std::string inner_path;   // From the root of its file system. It also sees through a container's bind mount.
+    std::string device = {};  // Of its file system, as "major:minor".
 };
 
 // These have no I/O. `path` is absolute and normal.
@@ -25,7 +26,15 @@ std::vector<std::string> mount_points_in_fstab(std::string_view text);
 std::string why_mount_is_missing(const std::string& path, const MountPlace& place,
                                  const std::vector<std::string>& expected, const std::string& former_inner_path);
 
-std::string missing_mount(const std::string& directory);  // The same, from this machine's files.
+// Returns the machine's own path for `path` if that is on the system's disk, also from inside a container, or else "".
+std::string path_on_system_disk(const std::string& path, std::string_view mountinfo);
+// Whether drives are usually mounted at this path of the machine: below /mnt or /media, or as /data1 is.
+bool is_usual_mount_point(const std::string& system_path);
+
+// The directory, or its nearest parent if it is missing, may be an empty directory of the system's disk where drives
+// are usually mounted. Returns the machine's path of that, or else "".
+std::string bare_mount_point(const std::string& directory);
+std::string missing_mount(const std::string& directory);  // why_mount_is_missing(), from this machine's files.
 void remember_mount(const std::string& directory);        // Writes the note, if there is a place for it.
 // Whether the note alone shows a missing mount. Data that the directory has now was then hidden below that mount.
 bool is_below_former_mount(const std::string& directory);

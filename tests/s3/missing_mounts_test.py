@@ -103,6 +103,28 @@ class MissingMounts(S3Test):
         host.start(*host.drives, MINIO_ROOTDISK_THRESHOLD_SIZE="large")
         self.assertEqual(host.exit_status(), 2)
 
+    def test_no_server_is_created_in_a_container_whose_volumes_are_bare_mount_points(self) -> None:
+        for missing in 3, 1:
+            with self.subTest(missing=missing):
+                host = self.host(3)
+                machine = host.home / "machine"  # The root file system of the container's host.
+                machine.mkdir()
+                self.mount(b"tmpfs", machine, 0, "size=64m")
+                hosts = machine / "var/lib/docker/hosts"
+                hosts.parent.mkdir(parents=True)
+                hosts.write_text("127.0.0.1 localhost\n")
+                self.mount(bytes(hosts), pathlib.Path("/etc/hosts"), MS_BIND)
+                for drive in host.drives[:missing]:
+                    (machine / "mnt" / drive.name).mkdir(parents=True)
+                    self.mount(bytes(machine / "mnt" / drive.name), drive, MS_BIND)
+                self.mount_drives(*host.drives[missing:])
+                host.start(*host.drives, CI="", MINIO_CI_CD="")
+                host.await_log("/mnt/d1 looks like a mount point, and is on the system's disk")
+                self.assertEqual([os.listdir(drive) for drive in host.drives], [[]] * 3)
+                self.mount_drives(*host.drives[:missing])
+                host.await_health()
+                host.stop()
+
 
 if __name__ == "__main__":
     harness.main(private_network=True)

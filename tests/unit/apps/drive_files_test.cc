@@ -54,5 +54,25 @@ TEST(Mounts, a_missing_mount_is_told_from_a_plain_directory) {
               "");
 }
 
+TEST(Mounts, the_system_s_disk_is_recognized_also_from_a_container) {
+    const std::string machine = "1 0 8:1 / / rw\n2 1 8:17 / /mnt/disk1 rw\n";
+    EXPECT_EQ(path_on_system_disk("/mnt/disk1/s3", machine), "");
+    EXPECT_EQ(path_on_system_disk("/mnt/disk2", machine), "/mnt/disk2");
+
+    const auto in_container = [](const std::string& engine, const std::string& volume) {
+        return path_on_system_disk(
+            "/data", "1 0 0:50 / / rw\n2 1 8:1 " + engine + "/1/hosts /etc/hosts rw\n3 1 " + volume + " /data rw\n");
+    };
+    EXPECT_EQ(in_container("/var/lib/docker/containers", "8:1 /mnt/disk1"), "/mnt/disk1");
+    EXPECT_EQ(in_container("/@/var/lib/kubelet/pods", "8:1 /@/data1"), "/data1");
+    EXPECT_EQ(in_container("/@/var/lib/kubelet/pods", "8:1 /@drives/data1"), "");
+    EXPECT_EQ(in_container("/var/lib/docker/containers", "8:17 /data1"), "");
+    EXPECT_EQ(in_container("/docker/containers", "8:1 /data1"), "") << "the engine has a disk of its own";
+
+    for (const char* path : {"/data1", "/mnt/disk1/minio", "/media/a"}) EXPECT_TRUE(is_usual_mount_point(path)) << path;
+    for (const char* path : {"", "/home/a/data1", "/var/lib/docker/volumes/data1/_data", "/mntx/a"})
+        EXPECT_FALSE(is_usual_mount_point(path)) << path;
+}
+
 }  // namespace
 }  // namespace sandstore
