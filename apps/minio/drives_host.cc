@@ -203,7 +203,9 @@ int DrivesHost::run_drive(const std::string& directory, const Admission& admissi
 }
 
 std::string DrivesHost::problem_of_next_start(std::span<const std::string> running) const {
-    const auto holds_node = [&](const std::string& drive) { return running[3].starts_with(drive + "/.sandstore/"); };
+    const auto holds_node = [&](const std::string& drive) {
+        return running[3] == drive || running[3].starts_with(drive + "/.sandstore/");
+    };
     const auto own = std::ranges::find_if(wishes.paths, holds_node);
     if (own == wishes.paths.end()) return str_cat(running[3], " is no longer on one of the server's drives");
     const ServerDirectory drive(*own);

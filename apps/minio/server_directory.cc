@@ -56,6 +56,10 @@ ServerDirectory::ServerDirectory(const std::string& directory)
       adoption_mark_path(own_path + "/adopted") {
     if (const std::string refusal = refusal_of_minio_data(path); !refusal.empty()) throw std::runtime_error(refusal);
     if (exists(str_cat(path, "/", kIdentityFile))) {
+        if (exists(label_path)) {  // See apps/setup/first_drive.h.
+            node_path = path;
+            return;
+        }
         throw std::runtime_error(str_cat(path, " is the data directory of a node; start it with `sandstore node`"));
     }
     std::error_code error;

@@ -121,7 +121,7 @@ void set_up_first_node(const std::vector<std::string>& drives, NodeInstaller* in
     NodeSettings& settings = installer->settings();
     settings.add_drives(drives);
     if (FLAGS_adopt && !settings.drives().empty())
-        throw std::invalid_argument("--adopt takes --data-dir, not drives; `sandstore server` adds drives itself");
+        throw std::invalid_argument("--adopt takes --data-dir, not drives; add them with a second `sandstore init`");
     if (const std::string members = installer->path_of("node/members"); exists(members)) {
         throw std::runtime_error(str_cat("this machine was a node of a cluster, according to ", members, ". Restore ",
                                          settings.path(), ", or for a new cluster first run `",
@@ -188,8 +188,7 @@ int init_command(int argc, char** argv) {
         .positionals_name = "DRIVE",
         .notes =
             "Writes keys and sandstore.env to /etc/sandstore, and keeps your own settings in that file.\n"
-            "With drives, as in /data{1...4}, the machine runs a node for each. On any host that was set up with "
-            "drives,\n"
+            "With drives, as in /data{1...4}, the machine runs a node for each. On any host that is already set up,\n"
             "it adds those that are new. Otherwise running it again changes nothing.",
         .command_line_only = {"start", "adopt"},
     };

@@ -129,7 +129,15 @@ void hand_over_data(const NodeSettings& settings) {
     if (!is_this_host_a_member(contact.status(), settings)) return await_repairs_elsewhere(&cluster, timeout_us);
     if (flag_source("timeout") == "default") cluster.wait_while_progressing();
     cluster.set_departure_options({.shrink = FLAGS_leave_shrink});
-    std::string problem = cluster.remove_node_or_host(settings.get("node_id"), false);
+    // A host that has gained its drives later has the name of its first node, which the name then stands for.
+    const std::string id = settings.get("node_id");
+    const pb::RaftConfiguration& members = best_informed(contact.status())->raft().configuration();
+    const size_t own_nodes = settings.drives().empty() ? 0 : nodes_of_host(members, id).size();
+    const bool has_two_steps = own_nodes > 1 && members_of(members).contains(id);
+    if (has_two_steps && own_nodes == members_of(members).size())
+        throw std::runtime_error(str_cat(id, " is the only host; nothing was changed"));
+    std::string problem = cluster.remove_node_or_host(id, false);
+    if (problem.empty() && has_two_steps) problem = cluster.remove_node_or_host(id, false);
     if (!problem.empty())
         str_append(&problem, " (a removal is forced with `sandstore cluster remove ", settings.get("node_id"),
                    "`, not with `leave`)");

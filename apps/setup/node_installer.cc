@@ -23,6 +23,7 @@
 #include "apps/minio/drives_host.h"
 #include "apps/minio/mounts.h"
 #include "apps/setup/cluster_calls.h"
+#include "apps/setup/first_drive.h"
 #include "apps/setup/node_upkeep.h"
 #include "apps/setup/service_limits.h"
 #include "apps/setup/setup_commands.h"
@@ -214,21 +215,29 @@ void NodeInstaller::allow_directories() const {
 
 // Only a restart gives the service access to the new directories, and redistributes the memory.
 bool NodeInstaller::add_drives(const std::vector<std::string>& arguments) {
+    const NodeSettings before = settings_;
+    const bool had_drives = !before.drives().empty();
     const std::vector<std::string> added = settings_.add_drives(arguments);
     if (added.empty()) return false;
     for (const std::string& directory : added) check_new_drive(directory);
+    if (!had_drives) check_node_can_become_drive(before);
     std::string ignored;
     const std::vector<KnownMember> members =
         members_in_text(read_settings_text(settings_.get("members_file"), &ignored).value_or(""));
     if (members.size() + added.size() > kDrivesMax) throw std::runtime_error(too_many_drives());
     const bool restarts = has_systemd_ && FLAGS_start_service && service_property("ActiveState") == "active";
     std::set<std::string> hosts;
-    for (const KnownMember& member : members) hosts.insert(member.id.substr(0, member.id.rfind('-')));
-    if (restarts && hosts.size() >= kHostsThatServeWithoutOne &&
-        !run_on_node({"health", "--maintenance", "--whole-host", "--wait=1m"})) {
+    for (const KnownMember& member : members) hosts.insert(member.address.substr(0, member.address.rfind(':')));
+    std::vector<std::string> may_stop = {"health", "--maintenance", "--wait=1m"};
+    if (had_drives) may_stop.emplace_back("--whole-host");
+    if (restarts && hosts.size() >= kHostsThatServeWithoutOne && !run_on_node(may_stop)) {
         throw std::runtime_error(
             "this host has to restart for new drives, but may not stop now; `sandstore status` says why. Nothing was "
             "changed. With --no-start, you choose when to restart it");
+    }
+    if (!had_drives) {
+        const std::string own_path = label_node_as_drive(settings_, settings_.drives().front());
+        for (const std::string& path : {own_path + "/drive.json", own_path}) give_to_service(path);
     }
     for (const std::string& directory : added) prepare_new_drive(directory);
     allow_directories();

@@ -120,10 +120,12 @@ std::vector<std::string> NodeSettings::add_drives(const std::vector<std::string>
     const std::vector<std::string> for_metadata = split_servers(flag_value("metadata_drives"));
     if (arguments.empty() && for_metadata.empty()) return {};
     if (flag_source("data_dir") != "default") throw std::invalid_argument("name either drives or --data-dir");
-    if (is_complete_ && get("drives").empty()) {
-        throw std::runtime_error(str_cat("this machine runs one node in ", get("data_dir"),
-                                         ", and nothing was changed. ",
-                                         "For a node on each drive, run `sandstore leave` and join again with drives"));
+    const bool gains_drives = is_complete_ && get("drives").empty();
+    if (gains_drives) {  // `init --adopt` has left the data of a server where it was.
+        constexpr std::string_view kBelowServer = "/.sandstore/node";
+        const std::string own = (std::filesystem::absolute(get("data_dir")) / "").lexically_normal().parent_path();
+        if (own.find(',') != std::string::npos) throw std::invalid_argument(str_cat(own, " has a comma in its name"));
+        set("drives", own.ends_with(kBelowServer) ? own.substr(0, own.size() - kBelowServer.size()) : own);
     }
     std::vector<std::string> added;
     for (const auto& [flag, patterns] : {std::pair("drives", &arguments), {"metadata_drives", &for_metadata}}) {
@@ -135,6 +137,10 @@ std::vector<std::string> NodeSettings::add_drives(const std::vector<std::string>
             set(flag, str_cat(get(flag), get(flag).empty() ? "" : ",", drive));
             added.push_back(drive);
         }
+    }
+    if (gains_drives && added.empty()) {
+        variables_.erase(variable_of_flag("drives"));
+        return {};
     }
     if (get("drives").empty()) throw std::invalid_argument("--metadata-drives needs further drives for the data");
     if (drives().size() > kDrivesMax) throw std::invalid_argument(too_many_drives());

@@ -29,8 +29,8 @@ class NodeSettings {
 
     // Of a host with a node for each drive: all its drives. Empty: the machine runs one node.
     std::vector<std::string> drives() const;
-    // Adds the directories of `arguments` and of --metadata-drives that are not listed yet, and returns those. Throws
-    // std::invalid_argument.
+    // Adds the directories of `arguments` and of --metadata-drives that are not listed yet, and returns those. On a
+    // machine that was set up without drives, its node's directory becomes the first. Throws std::invalid_argument.
     std::vector<std::string> add_drives(const std::vector<std::string>& arguments);
     // The ID of the machine's node, or of its first drive's. With drives, `node_id` itself is the host's name.
     std::string first_node() const;

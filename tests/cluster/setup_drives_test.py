@@ -60,6 +60,25 @@ class Drives(SetupTest):
         self.await_members(second, "b-1 b-2 b-3")
         self.assertEqual(second.ok("fs", "cat", "/kept"), "x" * 100_000)
 
+    def test_hosts_that_were_set_up_without_drives_gain_some(self) -> None:
+        first, second = self.host_with_drives("a"), self.host_with_drives("b")
+        output_of(first.set_up("init"))
+        self.assert_fails(first.ask("init", f"{first.data}2"), "start it first")
+        first.serve().ok("fs", "put", "-", "/kept", input="x" * 100_000)
+        output_of(second.set_up("join", first.token()))
+        second.serve()
+        wait_until("it has recorded the members", (second.etc / "node/members").exists)
+        for host, members in (first, "a a-2 a-3 b"), (second, "a a-2 a-3 b b-2 b-3"):
+            host.ok("init", f"{host.data}{{2...3}}")
+            host.terminate()
+            self.await_members(host.serve(), members)
+            self.assertNotIn("could not start again", str(host.ask("health", "--maintenance")))
+        self.assertIn("Nothing was changed", first.ok("init", f"{first.data}{{2...3}}"))
+        first.ok("leave", "--shrink")
+        first.kill()
+        self.await_members(second, "b b-2 b-3")
+        self.assertEqual(second.ok("fs", "cat", "/kept"), "x" * 100_000)
+
 
 if __name__ == "__main__":
     harness.main(private_network=True)
