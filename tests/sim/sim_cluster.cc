@@ -322,6 +322,7 @@ void SimCluster::post_start_messages(Dispatcher& dispatcher, const std::string& 
     node.set_instance_id(str_cat(id, "-", runtime_.now_us()));
     if (const auto host = options_.host_labels.find(id); host != options_.host_labels.end()) {
         node.mutable_profile()->set_host(host->second);
+        node.mutable_profile()->set_metadata_drive(options_.metadata_drives.contains(id));
         *status.mutable_node_profile() = node.profile();
     }
     pb::StartPoller poller;

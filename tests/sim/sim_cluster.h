@@ -70,6 +70,7 @@ struct SimOptions {
     uint64_t repair_delay_us = 3'000'000;
     uint64_t host_repair_delay_us = 0;
     std::map<std::string, std::string> host_labels;  // By node, as --host sets them.
+    std::set<std::string> metadata_drives;           // Those of them that run with --metadata-drive.
     uint64_t rebalance_after_us = 0;
     uint64_t code_after_us = 500'000;
     uint64_t recode_after_us = 0;
