@@ -7,7 +7,6 @@ import subprocess
 import tempfile
 import threading
 import time
-import unittest
 
 from drives_kit import RECOVERY_S
 from s3_kit import MIB, S3, SECRET, S3Test
@@ -229,7 +228,7 @@ class GrowingServer(S3Test):
                 return was_online
             wait_until("it is back", is_back, RECOVERY_S)
 
-    @unittest.skipUnless(IS_LONG, "runs with SANDSTORE_TEST_LONG=1")
+    @harness.long_running
     def test_servers_of_the_last_release_grow(self) -> None:
         earlier = os.environ.get("SANDSTORE_TEST_EARLIER_PROGRAM") or subprocess.run(
             [f"{harness.SOURCE_DIR}/scripts/release-program", "64dbe2de"], stdout=subprocess.PIPE, text=True,
