@@ -1,5 +1,4 @@
 // Bootstrap: a new node asks the members which cluster it joins.
-#include <algorithm>
 #include <utility>
 
 #include "actors/cluster/bootstrap.h"
@@ -19,13 +18,6 @@ constexpr uint64_t kAskAgainUs = 500'000;
 // this many such responses, a round asks only one more member, in turn. That finds a leader that the first are cut off
 // from.
 constexpr uint32_t kLeaderlessAnswersMax = 3;
-
-// The factor by which a round's timeout and pause grow. In a large cluster, most nodes wait for the few founders, and
-// their requests must not keep those from founding it.
-uint64_t asking_backoff(const pb::ClusterView& view, uint32_t rounds) {
-    constexpr uint64_t kMembersPerBackoffStep = 8;
-    return std::max<uint64_t>(std::min<uint64_t>(rounds, view.members().size() / kMembersPerBackoffStep), 1);
-}
 
 }  // namespace
 
@@ -48,15 +40,14 @@ void Bootstrap::ask_first_member(Context& context) {
         step_ = Step::kWaitingForMembers;
         const std::string why = asked_problems_.empty() ? "the member list has no other node" : asked_problems_;
         wait_for(join_wait_reason(why), context);
-        ask_timer_ = context.arm_timer(kAskAgainUs * asking_backoff(*view_, asking_rounds_), kTagAskAgain);
+        ask_timer_ = context.arm_timer(kAskAgainUs, kTagAskAgain);
         return;
     }
     pb::ClusterStatusRequest request;
     request.set_local(true);
     request.set_probe_member(node_.node_id());
     const Address member(str_cat("@", to_ask_.front().address()), pb::ACTOR_STATUS);
-    cluster_request_ =
-        context.ask(member, message_of(std::move(request)), kClusterTimeoutUs * asking_backoff(*view_, asking_rounds_));
+    cluster_request_ = context.ask(member, message_of(std::move(request)), kClusterTimeoutUs);
 }
 
 void Bootstrap::shorten_round() {
