@@ -4,6 +4,7 @@
 #include <charconv>
 #include <utility>
 
+#include "net/dial_pacer.h"
 #include "net/message_policy.h"
 #include "runtime/member_directories.h"
 #include "runtime/members.h"
@@ -47,7 +48,6 @@ Transport::Transport(event_base* base, PortHost& host, TransportOptions options)
           net_, [this](int socket, std::string remote) { on_accept(socket, std::move(remote)); },
           options_.accepted_below),
       retire_timer_(base, [this] { retire_due(); }),
-      first_dial_timer_(base, [this] { dial_idle_peers(); }),
       race_timer_(base, [this] { dial_rival(); }),
       drain_timer_(base,
                    [this] {
@@ -417,8 +417,18 @@ void Transport::add_peer(const std::string& id, const std::string& address) {
     peer.control->set_address(address);
     peer.bulk->set_address(address);
     if (peer.requests) peer.requests->set_address(address);
-    if (!peer.control->idle()) return;
-    uses_two_way_links() ? first_dial_timer_.start_us(0) : peer.control->connect();
+    if (peer.control->idle()) dial_first(id, *peer.control);
+}
+
+void Transport::dial_first(const std::string& id, Link& control) {
+    if (!is_large_cluster()) return control.connect();
+    const auto control_of = [this](const std::string& peer) {
+        const auto found = peers_.find(peer);
+        return found == peers_.end() ? nullptr : found->second.control.get();
+    };
+    const auto must_wait = [this](const std::string& peer) { return may_share_soon(peer); };
+    if (!dial_pacer_) dial_pacer_ = std::make_unique<DialPacer>(net_, names_.node_id, control_of, must_wait);
+    dial_pacer_->add(id);
 }
 
 std::unique_ptr<Link> Transport::make_link(LinkConfig config) {
@@ -433,7 +443,7 @@ std::unique_ptr<Link> Transport::make_peer_link(const std::string& id, pb::Hello
     config.kind = kind;
     config.for_requests = for_requests;
     config.keep_up = true;
-    config.starts_idle = true;              // See add_peer(). The control link finds out whether the peer is there.
+    config.starts_idle = true;              // See dial_first(). The control link finds out whether the peer is there.
     config.wait_for_connection = !control;  // Raft sends again by itself, and rather something newer.
     config.expected_node_id = id;
     config.retry_max_us = control ? options_.control_retry_max_us : options_.bulk_retry_max_us;
@@ -516,6 +526,7 @@ void Transport::on_link_up(Link& link) {
     if (!first_server_.empty()) end_race(link);
     if (link.kind() != pb::Hello::PEER_CONTROL && link.kind() != pb::Hello::PEER_BULK) return;
     if (link.kind() == pb::Hello::PEER_CONTROL) tell_actors_up(link.node());
+    if (dial_pacer_) dial_pacer_->wake();
     Peer& peer = peers_.at(link.node());
     if (&link == peer.requests.get() || !peer.control->up() || awaits_first_use(peer)) return;
     peer.bulk->retry_now();

@@ -44,6 +44,8 @@
 
 namespace sandstore {
 
+class DialPacer;
+
 // Sees what clients send and receive, for the request log. A connection's number is Inbound::number().
 class ClientObserver {
  public:
@@ -115,6 +117,7 @@ class Transport : public Port, private LinkOwner, private InboundOwner {
     bool is_large_cluster() const;
     bool awaits_first_use(const Peer& peer) const;
     bool count_light_use(Peer& peer);
+    void dial_first(const std::string& id, Link& control);
     void add_peer(const std::string& id, const std::string& address);
     std::unique_ptr<Link> make_link(LinkConfig config);
     std::unique_ptr<Link> make_peer_link(const std::string& id, pb::Hello::Kind kind, bool for_requests = false);
@@ -137,7 +140,6 @@ class Transport : public Port, private LinkOwner, private InboundOwner {
     bool uses_two_way_links() const;
     std::string address_to_offer() const override;
     bool may_share_soon(const std::string& id) const;  // The peer's offer is in the handshake, or ours is not ready.
-    void dial_idle_peers();
     bool may_adopt(const Inbound& inbound) const;
     void adopt(Inbound& inbound, pb::HelloReply reply);  // Destroys `inbound`.
     void test_addresses_of_adopted_peers();
@@ -184,7 +186,7 @@ class Transport : public Port, private LinkOwner, private InboundOwner {
     bool is_voter_ = false;                       // Of the root group, in the latest configuration.
     LoopTimer retire_timer_;
     std::map<std::string, Peer> peers_;
-    LoopTimer first_dial_timer_;
+    std::unique_ptr<DialPacer> dial_pacer_;                 // Only in a large cluster.
     std::map<std::string, std::unique_ptr<Link>> servers_;  // By "@host:port".
     std::string first_server_;  // Until any connection is up; see TransportOptions::equal_servers.
     LoopTimer race_timer_;

@@ -29,19 +29,12 @@ std::string Transport::address_to_offer() const {
 }
 
 bool Transport::may_share_soon(const std::string& id) const {
+    if (!uses_two_way_links()) return false;
     if (self_probe_ && self_probe_->awaits_first_answer()) return true;
     return std::ranges::any_of(inbound_, [&id](const auto& entry) {
         const pb::Hello& hello = entry.second->hello();
         return hello.offers_two_way() && !entry.second->greeted() && hello.node_id() == id;
     });
-}
-
-void Transport::dial_idle_peers() {
-    constexpr uint64_t kLookAgainUs = 50'000;
-    for (auto& [id, peer] : peers_) {
-        if (!peer.control->idle()) continue;
-        may_share_soon(id) ? first_dial_timer_.start_us(kLookAgainUs) : peer.control->connect();
-    }
 }
 
 bool Transport::may_adopt(const Inbound& inbound) const {

@@ -1,4 +1,4 @@
-"""A cluster that is large enough to share its connections, probe its peers in turn and record profiles in batches."""
+"""A cluster that is large enough to pace its connections, probe its peers in turn and record profiles in batches."""
 import os
 import re
 import signal
