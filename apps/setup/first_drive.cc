@@ -60,7 +60,7 @@ void check_node_can_become_drive(const NodeSettings& settings) {
 }
 
 std::string label_node_as_drive(const NodeSettings& settings, const std::string& drive) {
-    const std::string own_path = drive + "/.sandstore";
+    std::string own_path = drive + "/.sandstore";
     // The service can write there, and this command may run as root.
     if (std::filesystem::is_symlink(own_path)) throw std::runtime_error(str_cat(own_path, " is a symbolic link"));
     const std::string id = settings.get("node_id");

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "actors/chunk/chunk_key.h"
+#include "messages/cluster.pb.h"
 #include "tests/sim/sim_cluster.h"
 
 namespace sandstore {
