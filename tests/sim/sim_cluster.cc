@@ -85,6 +85,13 @@ uint32_t snapshot_checksum(std::string_view file) {
     return crc32c(file.substr(0, file.size() - sizeof(uint32_t)));
 }
 
+pb::NodeProfile drive_profile(const std::string& host, bool is_for_metadata) {
+    pb::NodeProfile profile;
+    profile.set_host(host);
+    profile.set_metadata_drive(is_for_metadata);
+    return profile;
+}
+
 }  // namespace
 
 std::string SimCluster::zone_of(const std::string& id) const {
@@ -321,8 +328,7 @@ void SimCluster::post_start_messages(Dispatcher& dispatcher, const std::string& 
     node.set_voters(options_.voters);
     node.set_instance_id(str_cat(id, "-", runtime_.now_us()));
     if (const auto host = options_.host_labels.find(id); host != options_.host_labels.end()) {
-        node.mutable_profile()->set_host(host->second);
-        node.mutable_profile()->set_metadata_drive(options_.metadata_drives.contains(id));
+        *node.mutable_profile() = drive_profile(host->second, options_.metadata_drives.contains(id));
         *status.mutable_node_profile() = node.profile();
     }
     pb::StartPoller poller;

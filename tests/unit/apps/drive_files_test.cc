@@ -55,8 +55,8 @@ TEST(Mounts, a_missing_mount_is_told_from_a_plain_directory) {
 }
 
 TEST(Mounts, the_system_s_disk_is_recognized_also_from_a_container) {
-    const std::string machine = "1 0 8:1 / / rw\n2 1 8:17 / /mnt/disk1 rw\n";
-    EXPECT_EQ(path_on_system_disk("/mnt/disk1/s3", machine), "");
+    const std::string machine = "1 0 8:1 / / rw\n2 1 8:17 / /mnt/my\\040disk rw\n";
+    EXPECT_EQ(path_on_system_disk("/mnt/my disk/s3", machine), "");
     EXPECT_EQ(path_on_system_disk("/mnt/disk2", machine), "/mnt/disk2");
 
     const auto in_container = [](const std::string& engine, const std::string& volume) {
@@ -69,8 +69,8 @@ TEST(Mounts, the_system_s_disk_is_recognized_also_from_a_container) {
     EXPECT_EQ(in_container("/var/lib/docker/containers", "8:17 /data1"), "");
     EXPECT_EQ(in_container("/docker/containers", "8:1 /data1"), "") << "the engine has a disk of its own";
 
-    for (const char* path : {"/data1", "/mnt/disk1/minio", "/media/a"}) EXPECT_TRUE(is_usual_mount_point(path)) << path;
-    for (const char* path : {"", "/home/a/data1", "/var/lib/docker/volumes/data1/_data", "/mntx/a"})
+    for (const char* path : {"/data1", "/mnt/disk1", "/media/a/b"}) EXPECT_TRUE(is_usual_mount_point(path)) << path;
+    for (const char* path : {"", "/srv/data1", "/var/lib/docker/volumes/data1/_data", "/mntx/a"})
         EXPECT_FALSE(is_usual_mount_point(path)) << path;
 }
 
