@@ -8,12 +8,12 @@
 
 #include "actors/cluster/identity.h"
 #include "apps/common/files.h"
+#include "apps/common/settings_file.h"
 #include "apps/minio/drive_label.h"
 #include "apps/minio/server_directory.h"
 #include "apps/operator/cluster_operator.h"
 #include "apps/setup/own_cluster.h"
 #include "runtime/features/membership.h"
-#include "runtime/flag_environment.h"
 #include "runtime/hex.h"
 #include "runtime/json/strict_json.h"
 #include "runtime/members.h"
