@@ -159,9 +159,10 @@ sandstore_library(apps/backup COLD USES apps/salvage runtime/pages
                   HOT chunk_format chunk_queue chunk_saver chunk_stream exported_namespace manifest namespace_export
                   pack_index record_file scratch scratch_env stored_chunks tar_reader tar_writer verifier)
 sandstore_library(apps/node COLD USES apps/common apps/config actors/groups actors/status actors/stripe runtime/pages)
-sandstore_library(apps/fsck COLD USES apps/backup apps/node HOT chunk_check volume_check)
+sandstore_library(apps/fsck COLD USES apps/backup apps/node HOT chunk_check volume_check ALONE replica_salvage)
 sandstore_library(apps/trace COLD USES apps/common actors/groups actors/status actors/stripe)
-sandstore_library(apps/cluster COLD USES apps/backup apps/fs apps/node actors/etcd ALONE cluster_init cluster_recover)
+sandstore_library(apps/cluster COLD USES apps/backup apps/fs apps/node actors/etcd
+                  ALONE cluster_init cluster_recover forced_recovery range_adoption table_recovery)
 sandstore_library(apps/mount COLD USES apps/common actors/mount net/fuse NEEDS fuse)
 sandstore_library(apps/etcd_import COLD USES apps/common apps/copy net/curl net/grpc net/tls NEEDS openssl)
 sandstore_library(apps/s3 COLD USES apps/backup apps/etcd_import apps/fs net/curl services/s3/protocol NEEDS openssl)

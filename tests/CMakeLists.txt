@@ -187,6 +187,12 @@ sandstore_test(sim_votes_test sim/votes sim LINK sandstore_planted)
 # Hosts with several drives, which are lost, replaced, added and rebooted.
 sandstore_test(sim_hosts_test sim/hosts sim LINK sandstore_planted)
 
+# Forced recovery and salvage, interrupted at every step. Their files with injected bugs must be listed as ALONE.
+sandstore_test(sim_recovery_test sim/recovery sim LINK sandstore_planted ${default_modules} sandstore_apps_sandstore)
+foreach(name cluster/forced_recovery cluster/range_adoption fsck/replica_salvage)
+    target_sources(sim_recovery_test PRIVATE ${PROJECT_SOURCE_DIR}/apps/${name}.cc)
+endforeach()
+
 # The simulator's command, and the same that can plant faults.
 set(SIM_SOURCES sim/app/command_line.cc sim/app/many_seeds.cc sim/app/planted_list.cc sim/app/simulator.cc)
 sandstore_hot_objects(hot_objects sandstore_sim)
@@ -397,6 +403,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
     if(SELECTED_TLS STREQUAL "on")
         set(tls_tests access cert contract encryption etcd_api etcd_differential etcd_grpc etcd_https fstab input paged
             etcd_migrate etcd_services host_loss mount_coherence page_login roles tls)
+        sandstore_process_test(cluster_restore_failures cluster/restore_failures_test.py)
         sandstore_process_test(compat compat/compat_test.py)
         sandstore_process_test(compat_drives compat/stored_drives_test.py)
         foreach(name api authorization backup clients client_safety cluster commands consistency data isolation memory

@@ -2,9 +2,12 @@
 #include <algorithm>
 #include <set>
 #include <tuple>
+#include <utility>
 
 #include "actors/placement/group_plan.h"
+#include "runtime/check.h"
 #include "runtime/message.h"
+#include "runtime/planted.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -29,6 +32,19 @@ bool is_of_present_life(const pb::Group& group, const pb::RaftConfiguration& mem
     return !members.voters().empty() && !is_of_before;
 }
 
+// Earlier releases do not report the term of their last entry.
+bool all_report_terms(const std::map<std::string, pb::RaftStatus>& replicas) {
+    return !planted("survivor-chosen-by-length") && std::ranges::all_of(replicas, [](const auto& each) {
+        return each.second.last_term() != 0 || each.second.last_index() == 0;
+    });
+}
+
+// Raft's order of logs (thesis, section 3.6.1). Length alone misleads: a deposed leader may have a long tail that was
+// never committed. So does the commit index, which a replica forgets when it restarts.
+std::pair<uint64_t, uint64_t> end_of_log(const pb::RaftStatus& status) {
+    return {status.last_term(), status.last_index()};
+}
+
 }  // namespace
 
 // A founder with a new disk writes the group's first entry again, and nothing else.
@@ -43,18 +59,20 @@ std::string founding_of_recovered(const pb::Group& group) {
 std::string choose_survivor(const pb::Group& group, const std::map<std::string, pb::RaftStatus>& answers,
                             pb::Status* why, const std::set<std::string>& with_segments) {
     std::map<std::string, pb::RaftStatus> found;  // Those that have something of the group's present life.
-    const pb::RaftStatus* newest = nullptr;
     for (const auto& [node, status] : answers) {
-        if (!is_of_present_life(group, status.configuration())) continue;
-        const pb::RaftStatus& known = found[node] = status;
-        if (newest == nullptr || known.configuration_index() > newest->configuration_index()) newest = &known;
+        if (is_of_present_life(group, status.configuration())) found[node] = status;
     }
-    if (newest == nullptr) {
+    if (found.empty()) {
         *why =
             make_status(pb::STATUS_INVALID_ARGUMENT, str_cat("no reachable node has a replica of group ", group.id()));
         return "";
     }
-    const pb::RaftConfiguration members = newest->configuration();  // Its node may be erased below.
+    const bool has_terms = all_report_terms(found);
+    const auto age_of_members = [has_terms](const auto& each) {
+        return has_terms ? end_of_log(each.second) : std::pair(uint64_t{0}, each.second.configuration_index());
+    };
+    // A copy, because its node may be erased below.
+    const pb::RaftConfiguration members = std::ranges::max_element(found, {}, age_of_members)->second.configuration();
     const bool has_majority = is_majority(members.voters(), found) &&
                               (members.old_voters().empty() || is_majority(members.old_voters(), found));
     if (has_majority) {
@@ -70,16 +88,24 @@ std::string choose_survivor(const pb::Group& group, const std::map<std::string, 
                            str_cat("only a witness of group ", group.id(), " is reachable, and it has no documents"));
         return "";
     }
-    // Whoever votes has acknowledged entries; who is still learning may lack many. What is known as committed counts
-    // before what may be.
+    // All other replicas will be deleted, so the newest log wins, also if it is a learner's. Without terms, the best
+    // guess is a voter's, and then what is known as committed counts before what may be.
     const auto rank = [&](const auto& each) {
         const bool votes = std::ranges::count(members.voters(), each.first) +  //
                                std::ranges::count(members.old_voters(), each.first) >
                            0;
-        return std::tuple(holds_data_of(group, each.second), with_segments.contains(each.first), votes,
+        return std::tuple(holds_data_of(group, each.second), with_segments.contains(each.first),
+                          has_terms ? end_of_log(each.second) : std::pair<uint64_t, uint64_t>(), votes,
                           each.second.commit_index(), each.second.last_index());
     };
-    return std::ranges::max_element(found, {}, rank)->first;
+    const auto& [survivor, chosen] = *std::ranges::max_element(found, {}, rank);
+    for (const auto& [node, other] : found) {
+        const bool lacks_documents = with_segments.contains(survivor) && !with_segments.contains(node);
+        SANDSTORE_CHECK(!has_terms || lacks_documents || !holds_data_of(group, other) ||
+                            end_of_log(other) <= end_of_log(chosen),
+                        "group ", group.id(), " would continue on ", survivor, ", but ", node, " has a newer log");
+    }
+    return survivor;
 }
 
 }  // namespace sandstore

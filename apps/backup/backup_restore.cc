@@ -139,13 +139,17 @@ int restore_exit_status(const RestoreJob& job) {
 }
 
 // A run that resumes the restore has the same record.
-CommandRecord record_restore(const Client& client, const RestoreSelection& selection, const std::string& backup_id) {
+std::string record_id_of(const RestoreSelection& selection, const std::string& backup_id) {
     std::string key = str_cat(backup_id, " ", selection.into, " ", selection.path, " ", selection.new_name, " ");
     for (const bool all : {selection.files, selection.all_tables, selection.all_indices}) key += all ? '+' : '-';
     for (const std::vector<std::string>* names : {&selection.tables, &selection.buckets, &selection.indices}) {
         key += '/';
         for (const std::string& name : std::set(names->begin(), names->end())) str_append(&key, " ", name);
     }
+    return str_format("restore-%08x", crc32c(key));
+}
+
+CommandRecord record_restore(const Client& client, const RestoreSelection& selection, const std::string& backup_id) {
     // The record is short and printable ASCII (runtime/unfinished_commands.h).
     constexpr size_t kDestinationBytesShown = 400;
     std::string into = selection.into.substr(0, kDestinationBytesShown);
@@ -153,7 +157,7 @@ CommandRecord record_restore(const Client& client, const RestoreSelection& selec
         into, [](char letter) { return letter < ' ' || letter > '~'; }, '?');
     if (into.size() < selection.into.size()) into += "...";
     return {
-        client.options().servers, str_format("restore-%08x", crc32c(key)),
+        client.options().servers, record_id_of(selection, backup_id),
         str_cat("the restore of backup ", backup_id, selection.files && !into.empty() ? " into " + into : ""),
         str_cat("If it is no longer running, run the same `sandstore backup restore` with --backup=", backup_id, ".")};
 }
@@ -182,6 +186,25 @@ int refused_restore(const ClientStatus& status) {
     return backup_failed(status.message.empty() ? status.text() : status.message);
 }
 
+// A run that was interrupted after its last marker was gone has left only its record, and health says to run it again.
+int refused_plan(Client& client, const RestoreSelection& selection, const pb::BackupHeader& header,
+                 const std::string& backup_id, const ClientStatus& status) {
+    const int exit_status = refused_restore(status);
+    if (status.code != pb::STATUS_EEXIST) return exit_status;
+    const std::string id = record_id_of(selection, backup_id);
+    const Result<pb::ClusterStatus> cluster = client.cluster_status();
+    const auto has_record = [&id](const pb::NodeStatus& node) {
+        return std::ranges::count(node.raft().configuration().unfinished_commands(), id, &pb::UnfinishedCommand::id) > 0;
+    };
+    if (!cluster.ok() || std::ranges::none_of(cluster->nodes(), has_record)) return exit_status;
+    const bool has_identities = selection.files && selection.all_tables && !header.identities().empty();
+    backup_says(str_cat("notice: an earlier run of this restore was interrupted, perhaps after it had put all data in "
+                        "place. If the data is there, ",
+                        has_identities ? "restore users, keys and policies with --only=identities, and " : "",
+                        "run `sandstore cluster dismiss ", id, "`"));
+    return exit_status;
+}
+
 bool needs_entries(RestoreJob& job) {
     return job.target() != nullptr && !job.target()->only_to_be_moved();
 }
@@ -199,15 +222,24 @@ bool select_entry(RestoreJob& job, pb::BackupEntry* entry, std::string* error) {
 ClientStatus restore_parents(Client& client, const std::vector<pb::BackupEntry>& chain) {
     std::string path;
     for (size_t i = 1; i + 1 < chain.size(); ++i) {
+        const std::string staged = str_cat(path, str_format("/.restore-parent-%08x", crc32c(chain[i].name())));
         str_append(&path, "/", chain[i].name());
-        if (client.stat(path).ok()) continue;
-        ClientStatus status = client.make_directory(path, false, 0700).status();
+        ClientStatus status = client.stat(path).status();
+        if (status.ok()) continue;
+        // It gets its name last, because a later run leaves an existing directory as it is.
+        if (status.code == pb::STATUS_ENOENT) status = client.make_directory(staged, true, 0700).status();
         for (const pb::BackupAttribute& attribute : chain[i].attributes()) {
-            if (status.ok()) status = client.set_extended_attribute(path, attribute.name(), attribute.value());
+            if (status.ok()) status = client.set_extended_attribute(staged, attribute.name(), attribute.value());
         }
         pb::SetAttributes attributes = attributes_of(chain[i]);
-        attributes.mutable_at()->set_path(path);
+        attributes.mutable_at()->set_path(staged);
         if (status.ok()) status = client.set_attributes(std::move(attributes)).status();
+        if (status.ok()) status = client.rename(staged, path, true);
+        // Another client, such as the restore of a second path, has created it concurrently.
+        if (!status.ok() && client.stat(path).ok()) {
+            (void)client.remove_directory(staged);
+            continue;
+        }
         if (!status.ok()) return ClientStatus(status.code, str_cat(one_line(path), ": ", status.text()));
     }
     return {};
@@ -276,7 +308,7 @@ int restore_from_directory(const std::string& path, Client& client, RestoreSelec
         return backup_failed(str_cat(error, "; nothing was restored, and --no-identities restores only the data"));
     RestoreJob job(client, selection, id);
     const ClientStatus planned = job.plan(backup.table_names());
-    if (!planned.ok()) return refused_restore(planned);
+    if (!planned.ok()) return refused_plan(client, selection, header, id, planned);
     CommandRecord record = record_restore(client, selection, id);
     const bool is_staged = backup.stage(job);
     directory->record_damage();
@@ -449,7 +481,8 @@ int restore_from_stream(Client& client, const RestoreSelection& selection) {
     std::vector<std::string> names;
     if (!tar.begin(&header, &names)) return backup_failed(tar.problem());
     RestoreJob job(client, selection, header.backup_id());
-    if (const ClientStatus planned = job.plan(names); !planned.ok()) return refused_restore(planned);
+    if (const ClientStatus planned = job.plan(names); !planned.ok())
+        return refused_plan(client, selection, header, header.backup_id(), planned);
     CommandRecord record = record_restore(client, selection, header.backup_id());
     std::string error;
     pb::BackupEntry root;

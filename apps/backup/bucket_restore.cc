@@ -4,11 +4,13 @@
 
 #include <algorithm>
 #include <memory>
+#include <vector>
 
 #include "actors/objects/object_keys.h"
 #include "apps/backup/backup_tools.h"
 #include "apps/backup/object_content.h"
 #include "apps/backup/table_export.h"
+#include "runtime/check.h"
 #include "runtime/hex.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
@@ -155,6 +157,7 @@ ClientStatus remove_bucket_storage(const Client& client, const std::string& tabl
 }
 
 ClientStatus remove_deleted_bucket(Client& client, const BucketRecord& record) {
+    SANDSTORE_CHECK(record.settings.deleted(), "removing the data of the live bucket ", record.settings.name());
     ClientStatus status = remove_bucket_storage(client, bucket_table(record.settings.name(), record.settings.id()));
     if (!status.ok()) return status;
     Client remover(unguarded_options(client));
@@ -184,9 +187,15 @@ void await_bucket_caches(Client& client) {
 
 ClientStatus make_blob_directory(Client& client, const std::string& path) {
     constexpr uint32_t kOnlyRootMode = 0700;
-    if (client.stat(path).ok()) return {};
-    const Result<pb::Attributes> made = client.make_directory(path, true, kOnlyRootMode);
-    if (!made.ok()) return made.status();
+    Result<pb::Attributes> made = client.stat(path);
+    if (made.ok()) {
+        if (made->uid() == 0 || made->mode() != kOnlyRootMode) return {};
+        // An empty directory of another owner is left from a run that was interrupted between the two steps.
+        const Result<std::vector<pb::DirectoryEntry>> entries = client.list(path);
+        if (!entries.ok() || !entries->empty()) return entries.status();
+    }
+    if (made.code() == pb::STATUS_ENOENT) made = client.make_directory(path, true, kOnlyRootMode);
+    if (!made.ok() || (made->uid() == 0 && made->gid() == 0)) return made.status();
     pb::SetAttributes owner;
     owner.mutable_at()->set_inode(made->inode());
     owner.set_uid(0);

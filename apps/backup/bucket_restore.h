@@ -56,7 +56,7 @@ void await_bucket_caches(Client& client);
 
 // --- Content
 
-// Creates /.objects, or a directory in it, as the gateways require it. An existing directory stays as it is.
+// Creates /.objects, or a directory in it, as the gateways require it. A directory that is in use stays as it is.
 ClientStatus make_blob_directory(Client& client, const std::string& path);
 
 // Removes the objects and uploaded parts that name one of `blobs` (hexadecimal), unless the cluster has that blob, and

@@ -16,6 +16,7 @@
 #include "apps/common/remote_path.h"
 #include "apps/common/table_errors.h"
 #include "apps/salvage/damaged_pages.h"
+#include "runtime/check.h"
 #include "runtime/crc32c.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
@@ -55,9 +56,14 @@ std::string bucket_id_in(const std::string& table) {
     return table.substr(table.rfind('.') + 1);
 }
 
-std::string new_bucket_id() {
+// A table is created first and marked afterwards. In between, only its ID says which restore it belongs to.
+std::string id_prefix_for(const std::string& mark) {
+    return str_format("%06x", crc32c(mark) & 0xffffff);
+}
+
+std::string new_bucket_id(const std::string& mark) {
     std::random_device random;
-    return str_format("%08x%08x", random(), random());
+    return id_prefix_for(mark) + str_format("%02x%08x", random() & 0xff, random());
 }
 
 }  // namespace
@@ -200,7 +206,8 @@ ClientStatus RestoreJob::choose_bucket_table(const std::string& source, Item* it
     const auto record = cluster_buckets_.find(item->bucket);
     const bool is_deleted = record != cluster_buckets_.end() && record->second.settings.deleted();
     const bool keeps_id = selection_.all_tables && (selection_.files || !item->replaced);
-    item->table = keeps_id ? source : bucket_table(item->bucket, new_bucket_id());
+    const std::string mark = mark_of(source, "");
+    item->table = keeps_id ? source : bucket_table(item->bucket, new_bucket_id(mark));
     for (const std::string& table : cluster_tables_) {
         if (bucket_of_table(table) != item->bucket || (keeps_id && table != source)) continue;
         if (is_deleted && table == bucket_table(item->bucket, record->second.settings.id())) continue;
@@ -210,7 +217,9 @@ ClientStatus RestoreJob::choose_bucket_table(const std::string& source, Item* it
         if (*state == RestoreState::kBegun) {
             is_resumed_ = true;
             item->table = table;
+            return {};
         }
+        if (*state == RestoreState::kEmpty && bucket_id_in(table).starts_with(id_prefix_for(mark))) item->table = table;
         if (*state == RestoreState::kInUse && keeps_id) item->action = Action::kAdopt;
         if (*state != RestoreState::kForeign) continue;
         const std::string advice = interrupted_restore_advice(restore, table);
@@ -339,6 +348,7 @@ ClientStatus RestoreJob::begin_table(const std::string& name) {
     current_name_ = name;
     if (name == kBucketsTable || name == kFeedTable || is_search_table(name)) return {};
     Item& item = items_.at(name);
+    SANDSTORE_CHECK(item.action == Action::kFill, "table ", item.table, " is not to be written");
     if (item.is_begun) return ClientStatus(pb::STATUS_CORRUPTED, "this table appears twice");
     current_.emplace(client_, item.table, mark_of(name, item.table));
     item.is_begun = true;
@@ -373,7 +383,9 @@ void RestoreJob::abandon() {
     if (indices_ != nullptr) indices_->abandon();
     Client remover(unguarded_options(client_));
     for (const auto& [source, item] : items_) {
-        if (item.is_new) (void)Table(remover, item.table).remove();
+        if (!item.is_new) continue;
+        SANDSTORE_CHECK(item.action == Action::kFill, "table ", item.table, " was there before the restore");
+        (void)Table(remover, item.table).remove();
     }
 }
 
@@ -478,6 +490,10 @@ ClientStatus RestoreJob::finish_tables(const pb::BackupHeader& header) {
         if (!item.is_begun && item.action != Action::kUnmark) continue;
         // The source cluster had a leftover table of this bucket's name. Under a new ID it is of no use.
         const bool is_leftover = !item.bucket.empty() && !item.settings && item.is_begun && item.table != source;
+        const auto record = cluster_buckets_.find(item.bucket);
+        SANDSTORE_CHECK(!is_leftover || record == cluster_buckets_.end() ||
+                            record->second.settings.id() != bucket_id_in(item.table),
+                        "removing the table of the live bucket ", item.bucket);
         const ClientStatus status =
             is_leftover ? remove_bucket_storage(client_, item.table) : table_restore(source, item.table).finish();
         if (!status.ok()) return failure_of("table", item.table, status);
@@ -496,8 +512,11 @@ ClientStatus RestoreJob::finish_tables(const pb::BackupHeader& header) {
 
 ClientStatus RestoreJob::finish_bucket(const std::string& source, const Item& item, const pb::BackupHeader& header) {
     const std::string directory = blob_directory(item.table);
-    if (item.action == Action::kFill && target_->only_to_be_moved() && !client_.stat(directory).ok()) {
-        return ClientStatus(pb::STATUS_ESTALE, "the interrupted run did not include it; run the command once more");
+    if (item.action == Action::kFill && target_->only_to_be_moved()) {
+        const ClientStatus found = client_.stat(directory).status();
+        if (found.code == pb::STATUS_ENOENT)
+            return ClientStatus(pb::STATUS_ESTALE, "the interrupted run did not include it; run the command once more");
+        if (!found.ok()) return found;
     }
     ClientStatus status = make_blob_directory(client_, std::string(kBlobsDirectory));
     if (status.ok()) status = make_blob_directory(client_, directory);
@@ -518,7 +537,9 @@ ClientStatus RestoreJob::finish_bucket(const std::string& source, const Item& it
     for (const std::string& path : lost_blobs_) {
         if (path.starts_with(blob_directory(source) + "/")) lost.insert(base_name(path));
     }
-    if (status.ok()) status = remove_lost_objects(client_, settings, has_unknown_losses_ ? nullptr : &lost);
+    // An adopted table's objects are the cluster's own, whatever the backup lacks. fsck names those that are damaged.
+    if (status.ok() && item.action == Action::kFill)
+        status = remove_lost_objects(client_, settings, has_unknown_losses_ ? nullptr : &lost);
     if (status.ok()) status = publish_bucket(client_, settings, item.replaced ? item.replaced->version : 0);
     if (!status.ok()) return status;
 

@@ -7,6 +7,7 @@
 #include "apps/common/remote_path.h"
 #include "apps/common/remove_tree.h"
 #include "client/calls.h"
+#include "runtime/check.h"
 #include "runtime/crc32c.h"
 #include "runtime/message_of.h"
 #include "runtime/one_line.h"
@@ -67,6 +68,8 @@ bool RestoreTarget::fail(std::string_view what) {
 
 bool RestoreTarget::check_absent() {
     const Result<pb::Attributes> found = client_.stat(into_, false);
+    // A run that was interrupted in its last step has left its empty staging directory.
+    if (found.ok()) (void)client_.remove_directory(work_);
     return found.code() == pb::STATUS_ENOENT ||
            fail(str_cat(into_, ": ",
                         found.ok() ? "already exists; use --into=/DIRECTORY to restore it elsewhere" : found.text()));
@@ -172,6 +175,8 @@ bool RestoreTarget::remove_existing(const pb::BackupEntry& entry, uint64_t inode
     pb::Mutation mutation;
     pb::At& at = *mutation.mutable_remove_file()->mutable_at();
     const uint64_t parent = comparer_->inode_of_directory(entry.parent());
+    // The comparer knows only the directories below the staging directory.
+    SANDSTORE_CHECK(parent != kRootInode && !moving_, entry.name(), " is outside of ", work_);
     at.set_inode(parent);
     at.set_path(entry.name());
     mutation.mutable_remove_file()->set_inode(inode);  // Nothing that somebody else has put there meanwhile.
@@ -183,6 +188,7 @@ bool RestoreTarget::remove_existing(const pb::BackupEntry& entry, uint64_t inode
 void RestoreTarget::abandon() {
     if (moving_ || !made_work_) return;
     writer_->settle();
+    SANDSTORE_CHECK(base_name(work_).starts_with(".restore-"), work_, " is no staging directory");
     (void)remove_tree(client_, work_);
 }
 
@@ -290,7 +296,8 @@ bool RestoreTarget::merge_settings(const std::string& from, const pb::Attributes
     const Result<std::vector<std::string>> names = client_.extended_attributes(from);
     if (status.ok()) status = names.status();
     for (size_t i = 0; status.ok() && i < names->size(); ++i) {
-        if (client_.extended_attribute(to, (*names)[i]).ok()) continue;
+        status = client_.extended_attribute(to, (*names)[i]).status();
+        if (status.code != pb::STATUS_ENODATA) continue;
         const Result<std::string> value = client_.extended_attribute(from, (*names)[i]);
         status = value.ok() ? client_.set_extended_attribute(to, (*names)[i], *value) : value.status();
     }
@@ -313,6 +320,7 @@ bool RestoreTarget::finish(const pb::BackupEntry& root) {
     if (!is_for_buckets_ && into_ != "/") return true;
     // The root's settings must be in place before a new run stops finding this one. The removal changes its times.
     if (!is_for_buckets_ && !set_root_attributes(root, into_)) return false;
+    SANDSTORE_CHECK(base_name(done_).starts_with(".restored-"), done_, " is no staging directory");
     if (const std::vector<RemovalFailure> failures = remove_tree(client_, done_); !failures.empty()) {
         return fail(str_cat(failures[0].path, ": ", failures[0].status.text()));
     }

@@ -2,13 +2,11 @@
 // directory of a node that is stopped.
 #include <gflags/gflags.h>
 
-#include <algorithm>
 #include <cstdio>
 
 #include "actors/cluster/identity.h"
-#include "actors/log/segment_format.h"
-#include "actors/log/snapshot_format.h"
 #include "apps/cluster/cluster_tools.h"
+#include "apps/cluster/forced_recovery.h"
 #include "apps/common/encryption_flags.h"
 #include "apps/common/variable_aliases.h"
 #include "apps/config/config_file.h"
@@ -47,10 +45,6 @@ const CommandSpec& spec() {
         .not_in_config = {"force", "founding"},
     };
     return kSpec;
-}
-
-bool contains(const Names& names, std::string_view name) {
-    return std::find(names.begin(), names.end(), name) != names.end();
 }
 
 std::string listed(const Names& names, std::string_view self) {
@@ -119,87 +113,54 @@ void print_next_steps(const pb::Identity& identity) {
     std::fputs(text.c_str(), stdout);
 }
 
-// Why the directory is none from which a cluster could go on. Empty: it is.
-std::string why_not(const pb::Identity& identity, const OfflineLog& log) {
-    const pb::RaftConfiguration& members = log.configuration;
-    const std::string& self = identity.node_id();
-    if (log.last_index == 0 || members.voters().empty()) {
-        return str_cat("the log of ", self, " is empty; choose another node");
-    }
-    if (!contains(members.voters(), self) && !contains(members.learners(), self) &&
-        !contains(members.old_voters(), self)) {
-        return str_cat(self, " is no longer a member according to its own log; choose another node");
-    }
-    if (members.voters_size() == 1 && members.voters(0) == self && members.old_voters().empty()) {
-        return str_cat("no recovery is needed: ", self, " is the only voter. Start it normally");
-    }
-    return "";
-}
-
 // --- The two commands -----------------------------------------------------------------------------------------------
 
 std::string recover(OfflineDirectory& directory) {
-    pb::Identity identity = directory.identity();
+    const pb::Identity& identity = directory.identity();
     if (!identity.recover_founding().empty()) {  // By a run before this one; the node has not been started since.
         print_next_steps(identity);
         return "";
     }
     OfflineLog log;
     if (std::string problem = directory.read_log(&log); !problem.empty()) return problem;
-    if (std::string problem = why_not(identity, log); !problem.empty()) return problem;
+    if (std::string problem = why_not_recoverable(identity, log); !problem.empty()) return problem;
     print_what_is_there(identity, log);
     if (!FLAGS_force_recovery) {
         print_plan(identity, FLAGS_data_dir);
         return "";
     }
-    if (std::string problem = directory.set_replicas_aside(log.configuration.founding()); !problem.empty())
-        return problem;
-    identity.set_recover_founding(recovered_founding(identity, random_seed_of_system()));
-    if (std::string problem = directory.write_identity(identity); !problem.empty()) return problem;
+    if (std::string problem = prepare_to_lead(directory, log, random_seed_of_system()); !problem.empty()) return problem;
     std::fputs(str_cat("\n", kWhatItCosts).c_str(), stdout);
     print_next_steps(identity);
     return "";
 }
 
-// The log and snapshots go first: a crash in between leaves a node that lost its log, which promises nothing.
 std::string follow(OfflineDirectory& directory) {
-    const pb::Identity& before = directory.identity();
-    if (before.recover_founding() == FLAGS_founding || (before.founding() == FLAGS_founding && !before.joined())) {
-        return str_cat(before.node_id(), " is the recovered node itself; start it");
-    }
-    if (before.founding() == FLAGS_founding && before.recover_founding().empty()) {
+    const std::string node = directory.identity().node_id();
+    const Kinship kinship = kinship_with(directory.identity(), FLAGS_founding);
+    if (kinship == Kinship::kFounder) return str_cat(node, " is the recovered node itself; start it");
+    if (kinship == Kinship::kMember) {
         std::printf(
             "%s already belongs to that cluster incarnation; start it and run `sandstore cluster add %s HOST:PORT`\n",
-            before.node_id().c_str(), before.node_id().c_str());
+            node.c_str(), node.c_str());
         return "";
     }
-    if (std::string problem = directory.set_replicas_aside(before.founding()); !problem.empty()) return problem;
-    std::string aside;
-    for (const std::string_view part : {kLogDirectory, kSnapshotDirectory}) {
-        std::string name;
-        if (std::string problem = directory.set_aside(part, &name); !problem.empty()) return problem;
-        if (!name.empty()) str_append(&aside, aside.empty() ? "" : ", ", name);
+    // A damaged log must not keep the node's file data out of the cluster.
+    if (OfflineLog log; directory.read_log(&log).empty() && log.last_index != 0) {
+        std::puts(str_cat("The log of ", node, " ends with entry ", log.last_index, " of term ", log.last_term,
+                          ". If the recovered node's log ended earlier, the writes\nin between remain only in the "
+                          "files that are now set aside.")
+                      .c_str());
     }
-    pb::Identity identity;
-    identity.set_format(before.format());
-    identity.set_cluster_id(before.cluster_id());
-    identity.set_node_id(before.node_id());
-    // Groups of tables keep their logs here, and what they promised is bound to this storage. Of what the first group's
-    // log had promised, which is set aside, the other founding knows nothing.
-    identity.set_storage(before.storage());
-    *identity.mutable_starts() = before.starts();
-    while (identity.storage() == 0) identity.set_storage(random_seed_of_system());
-    identity.set_joined(true);
-    identity.set_founding(FLAGS_founding);
-    *identity.mutable_recovered() = before.recovered();
-    if (!before.founding().empty()) identity.add_recovered(before.founding());
-    if (std::string problem = directory.write_identity(identity); !problem.empty()) return problem;
+    std::string aside;
+    if (std::string problem = prepare_to_follow(directory, FLAGS_founding, random_seed_of_system(), &aside);
+        !problem.empty())
+        return problem;
     std::printf(
         "%s will join %s as a new node and keep its file data%s%s. Now start it, and run\n"
         "  sandstore cluster add %s HOST:PORT\n"
         "Files that were set aside can be deleted once the cluster is healthy.\n",
-        identity.node_id().c_str(), FLAGS_founding.c_str(), aside.empty() ? "" : "; set aside: ", aside.c_str(),
-        identity.node_id().c_str());
+        node.c_str(), FLAGS_founding.c_str(), aside.empty() ? "" : "; set aside: ", aside.c_str(), node.c_str());
     return "";
 }
 

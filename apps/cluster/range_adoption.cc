@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "actors/root/group_table.h"
+#include "runtime/check.h"
+#include "runtime/planted.h"
 #include "runtime/standby.h"
 #include "runtime/text.h"
 
@@ -69,6 +71,12 @@ pb::AdoptRanges changes_between(const RecordsById& before, const RecordsById& af
 
 // --- Adoption --------------------------------------------------------------------------------------------------------
 
+// The former search catalog becomes an ordinary table.
+std::string ordinary_name(std::string table) {
+    std::ranges::replace(table, ':', '-');
+    return table;
+}
+
 class TableAdopter {
  public:
     TableAdopter(const std::vector<pb::Group>& root, const RangeReports& reports, uint32_t first_new_id)
@@ -95,19 +103,40 @@ class TableAdopter {
         for (const OrphanReplica& orphan : orphans) by_group[orphan.replica.group().id()].push_back(&orphan);
         for (const auto& [id, replicas] : by_group) {
             const auto known = before.find(id);
-            const pb::SetAsideReplica& newest = newest_of(replicas);
-            if (known == before.end() && !has_keys(newest.group())) continue;  // Merged away long ago.
+            const pb::SetAsideReplica& newest = newest_of(replicas).replica;
+            // A range that was merged away is adopted too. The surviving replica of its neighbour may lack its rows.
+            if (known == before.end() && !has_keys(newest.group()) && planted("merged-range-not-adopted")) continue;
             after[id] = merged_record(known == before.end() ? nullptr : &known->second, replicas);
             as_of[id] = newest.group().epoch();
         }
+        // Of a table that was dropped or is lost, only ranges without keys may be left.
+        if (in_key_order(after).empty()) return {table, changes_between(before, before, name), orphans};
         drop_superseded(as_of, &after);
         tile(after);
+        check_nothing_is_dropped(before, after, by_group);
         return {table, changes_between(before, after, name), orphans};
     }
 
  private:
-    static const pb::SetAsideReplica& newest_of(const std::vector<const OrphanReplica*>& replicas) {
-        return std::ranges::max(replicas, {}, [](const auto* one) { return one->replica.group().epoch(); })->replica;
+    static const OrphanReplica& newest_of(const std::vector<const OrphanReplica*>& replicas) {
+        return *std::ranges::max(replicas, {}, [](const auto* one) { return one->replica.group().epoch(); });
+    }
+
+    // A node deletes a replica that the root group's records do not list. So every range stays, and so does the
+    // replica with the newest record, unless its group has been recovered from another one since.
+    static void check_nothing_is_dropped(const RecordsById& before, const RecordsById& after,
+                                         const std::map<uint32_t, std::vector<const OrphanReplica*>>& orphans) {
+        for (const auto& [id, group] : before) SANDSTORE_CHECK(after.contains(id), "group=", id);
+        for (const auto& [id, replicas] : orphans) {
+            if (!after.contains(id) && planted("merged-range-not-adopted")) continue;
+            SANDSTORE_CHECK(after.contains(id), "group=", id);
+            const pb::Group& record = after.at(id);
+            const OrphanReplica& newest = newest_of(replicas);
+            SANDSTORE_CHECK(copy_on(record, newest.node) != nullptr ||
+                                record.recovered_at() > newest.replica.known_index() ||
+                                record.replicas_size() == 2 * GroupTable::kReplicasMax,
+                            "group ", id, " would lose its newest replica, on ", newest.node);
+        }
     }
 
     RecordsById records_of(const std::string& table) const {
@@ -131,8 +160,7 @@ class TableAdopter {
     std::string unused_name(const std::string& table) const {
         for (int i = 1;; ++i) {
             const std::string suffix = i == 1 ? ".recovered" : str_cat(".recovered-", i);
-            std::string name = table.substr(0, GroupTable::kNameBytesMax - suffix.size()) + suffix;
-            std::ranges::replace(name, ':', '-');  // The former search catalog becomes an ordinary table.
+            std::string name = ordinary_name(table).substr(0, GroupTable::kNameBytesMax - suffix.size()) + suffix;
             if (records_of(name).empty()) return name;
         }
     }
@@ -140,7 +168,7 @@ class TableAdopter {
     // Every node that may hold data stays listed, or its node would delete it. Those that the newest record lacks are
     // leaving: the Balancer removes them once the group works without them.
     pb::Group merged_record(const pb::Group* known, const std::vector<const OrphanReplica*>& replicas) const {
-        const pb::SetAsideReplica& newest = newest_of(replicas);
+        const pb::SetAsideReplica& newest = newest_of(replicas).replica;
         const uint64_t known_index = newest.known_index();
         if (known != nullptr && known->recovered_at() > known_index) return *known;  // It went on without these.
         const bool keeps_record = known != nullptr && (held_by(reports_, known->id()) != nullptr || !has_keys(*known));
@@ -219,8 +247,9 @@ std::string identify(const std::vector<pb::Group>& root, OrphanReplica* orphan) 
         return "";
     }
     if (known == root.end()) return "";
-    const bool is_same =
-        known->created() == record.created() && known->name().starts_with(record.name().substr(0, 100));
+    // An interrupted run may have adopted the table under another name (unused_name).
+    const bool is_same = known->created() == record.created() &&
+                         ordinary_name(known->name()).starts_with(ordinary_name(record.name()).substr(0, 100));
     return is_same ? "" : str_cat("table ", known->name(), " uses the same group id; drop that table and try again");
 }
 
@@ -346,6 +375,23 @@ AdoptionPlan plan_adoption(const std::vector<pb::Group>& root, const RangeReport
     const TableAdopter adopter(root, reports, first_new_id);
     for (const auto& [table, replicas] : by_table) plan.tables.push_back(adopter.plan(table, replicas));
     return plan;
+}
+
+std::vector<pb::SetAsideRequest> releases_of(const TableAdoption& adoption, uint64_t index) {
+    std::vector<const OrphanReplica*> ordered;
+    ordered.reserve(adoption.release.size());
+    for (const OrphanReplica& orphan : adoption.release) ordered.push_back(&orphan);
+    std::ranges::stable_sort(ordered, {}, [](const OrphanReplica* one) {
+        return planted("replicas-released-in-any-order") ? 0 : one->replica.group().epoch();
+    });
+    std::vector<pb::SetAsideRequest> releases;
+    for (const OrphanReplica* orphan : ordered) {
+        if (releases.empty() || releases.back().node() != orphan->node) releases.emplace_back().set_node(orphan->node);
+        releases.back().set_after(UINT32_MAX);  // Lists nothing.
+        releases.back().add_release(orphan->replica.group().id());
+        releases.back().set_release_index(index);
+    }
+    return releases;
 }
 
 RangeCoverage check_coverage(const std::vector<pb::Group>& table, const RangeReports& reports) {

@@ -35,6 +35,11 @@ struct AdoptionPlan {
 AdoptionPlan plan_adoption(const std::vector<pb::Group>& root, const RangeReports& reports,
                            const std::vector<OrphanReplica>& orphans, uint32_t first_new_id);
 
+// The requests that hand an adoption's replicas back to their nodes, to be sent one after the other. `index` is the
+// root entry that has the adopted records. The oldest records go first: a run that follows an interruption plans from
+// the replicas that are still set aside, and must not take an outdated record for the newest one.
+std::vector<pb::SetAsideRequest> releases_of(const TableAdoption& adoption, uint64_t index);
+
 struct RangeCoverage {
     struct Gap {
         uint32_t group = 0;  // To which the root group assigns the keys.

@@ -50,7 +50,7 @@ std::string thrown_by(const std::function<void()>& work) {
 }
 
 OfflineReplica::OfflineReplica(OfflineDirectory& directory, uint32_t group)
-    : directory_(directory), disk_(std::bind_front(&DiskFiles::execute, &directory.files())) {
+    : directory_(directory), disk_(directory.disk()) {
     read_marker(group);
     reload();
 }
@@ -92,7 +92,7 @@ bool OfflineReplica::is_only_replica() const {
     return members.voters_size() < 2 && members.learners().empty() && members.old_voters().empty();
 }
 
-std::string OfflineReplica::find_damage() {
+std::string OfflineReplica::find_damage(bool node_may_run) {
     constexpr uint64_t kStepBytes = uint64_t{1} << 20;
     constexpr int kFailuresMax = 5;  // A running node deletes the files that it has compacted.
     constexpr std::chrono::milliseconds kPause(50);
@@ -111,7 +111,7 @@ std::string OfflineReplica::find_damage() {
         } catch (const PageFailure& failure) {
             if (++failures == kFailuresMax && failure.code != pb::STATUS_CORRUPTED) throw;
             if (failures == kFailuresMax) return failure.why;
-            std::this_thread::sleep_for(kPause);
+            if (node_may_run) std::this_thread::sleep_for(kPause);
             reload();
         }
     }

@@ -23,8 +23,9 @@ class OfflineReplica {
     const pb::SnapshotMeta& snapshot() const { return snapshots_.front(); }  // The newest one.
     bool is_only_replica() const;
 
-    // Reads every page of the newest checkpoint, and describes the first damage. The node may be running.
-    std::string find_damage();
+    // Reads every page of the newest checkpoint, and describes the first damage. If the node may be running, it
+    // waits between its attempts for the node to finish a compaction.
+    std::string find_damage(bool node_may_run = true);
     std::string read(uint64_t page);  // What is left of it.
     DamagedPages pages() {
         return {snapshot().checkpoint(), [this](uint64_t page) { return read(page); }};

@@ -1,8 +1,10 @@
 #include "apps/node/offline_directory.h"
 
+#include <algorithm>
 #include <filesystem>
 #include <optional>
 #include <stdexcept>
+#include <utility>
 
 #include "actors/cluster/identity.h"
 #include "actors/groups/group_marks.h"
@@ -22,21 +24,21 @@ namespace sandstore {
 namespace {
 
 // Carries out what reads. The rest is answered as if it had been done: that is how a node tidies up when it starts.
-pb::DiskReply read_only(DiskFiles& files, const DiskCall& call, Payload* out) {
+pb::DiskReply read_only(const OfflineDirectory::Disk& disk, const DiskCall& call, Payload* out) {
     pb::DiskRequest reads;
     for (const pb::DiskOperation& operation : call.request.operations()) {
         if (operation.has_read() || operation.has_list()) *reads.add_operations() = operation;
     }
-    return reads.operations().empty() ? pb::DiskReply() : files.execute(reads, Payload(), out);
+    return reads.operations().empty() ? pb::DiskReply() : disk(reads, Payload(), out);
 }
 
 // Empty: it is read.
 template <typename Recovery>
-std::string run_recovery(DiskFiles& files, Recovery* recovery) {
+std::string run_recovery(const OfflineDirectory::Disk& disk, Recovery* recovery) {
     DiskCall call = recovery->begin();
     while (true) {
         Payload read;
-        const pb::DiskReply reply = read_only(files, call, &read);
+        const pb::DiskReply reply = read_only(disk, call, &read);
         DiskCall next;
         switch (recovery->on_reply(call, reply, read, &next)) {
             case Recovery::Progress::kMore:
@@ -82,7 +84,6 @@ std::string OfflineDirectory::open(const std::string& path) {
 }
 
 std::string OfflineDirectory::open_unlocked(const std::string& path) {
-    path_ = path;
     std::error_code unreadable;
     const bool is_encrypted = std::filesystem::exists(std::filesystem::path(path) / kDiskKeysName, unreadable);
     try {
@@ -93,10 +94,15 @@ std::string OfflineDirectory::open_unlocked(const std::string& path) {
     } catch (const std::runtime_error& problem) {
         return problem.what();
     }
+    return open_on(std::bind_front(&DiskFiles::execute, files_.get()), path);
+}
+
+std::string OfflineDirectory::open_on(Disk disk, const std::string& path) {
+    disk_ = std::move(disk);
     DiskCall call;
     call.read(kIdentityFile, 0, kIdentityBytesMax + 1);
     Payload text;
-    const pb::DiskReply reply = files_->execute(call.request, Payload(), &text);
+    const pb::DiskReply reply = disk_(call.request, Payload(), &text);
     if (reply.error() != 0) return describe_failure(call.request, reply);
     std::string error;
     const std::optional<pb::Identity> identity = parse_identity(text.to_string(), &error);
@@ -118,7 +124,7 @@ std::string OfflineDirectory::read_raft_log(OfflineLog* found) {
     const pb::StartLog start_log = start_of_log(kLogDirectory);
     found->directory = kLogDirectory;
     LogRecovery log(start_log);
-    if (std::string problem = run_recovery(*files_, &log); !problem.empty()) return problem;
+    if (std::string problem = run_recovery(disk_, &log); !problem.empty()) return problem;
     std::vector<pb::SnapshotMeta> kept;
     if (std::string problem = read_snapshots(kSnapshotDirectory, &kept); !problem.empty()) return problem;
 
@@ -146,7 +152,7 @@ std::string OfflineDirectory::read_entry(const OfflineLog& log, uint64_t index, 
     DiskCall call;
     call.read(segment_file(log.directory, place.segment), place.offset, place.bytes);
     Payload bytes;
-    if (const pb::DiskReply reply = read_only(*files_, call, &bytes); reply.error() != 0)
+    if (const pb::DiskReply reply = read_only(disk_, call, &bytes); reply.error() != 0)
         return describe_failure(call.request, reply);
     RecordReader reader(std::move(bytes));
     return reader.next(record) && record->index == index ? "" : str_cat("log entry ", index, " is damaged");
@@ -155,7 +161,7 @@ std::string OfflineDirectory::read_entry(const OfflineLog& log, uint64_t index, 
 std::string OfflineDirectory::read_group_entries(uint32_t group, uint64_t after, std::vector<Record>* records) {
     const pb::StartLog start_log = start_of_log(GroupLogs::kDirectory);
     LogRecovery recovery(start_log);
-    if (std::string problem = run_recovery(*files_, &recovery); !problem.empty()) return problem;
+    if (std::string problem = run_recovery(disk_, &recovery); !problem.empty()) return problem;
     OfflineLog log;
     log.entries = recovery.result().index;
     log.directory = start_log.directory();
@@ -187,7 +193,7 @@ std::string OfflineDirectory::read_snapshots(std::string_view folder, std::vecto
     start_snapshots.set_node_id(identity_.node_id());
     start_snapshots.set_directory(std::string(folder));
     SnapshotRecovery snapshots(start_snapshots);
-    if (std::string problem = run_recovery(*files_, &snapshots); !problem.empty()) return problem;
+    if (std::string problem = run_recovery(disk_, &snapshots); !problem.empty()) return problem;
     for (const KeptSnapshot& kept : snapshots.result().kept) found->push_back(kept.meta);
     return "";
 }
@@ -196,25 +202,28 @@ std::string OfflineDirectory::write_identity(const pb::Identity& identity) {
     DiskCall call;
     call.replace(kIdentityFile, Payload(identity_text(identity)));
     Payload nothing;
-    const pb::DiskReply reply = files_->execute(call.request, call.payload, &nothing);
+    const pb::DiskReply reply = disk_(call.request, call.payload, &nothing);
     if (reply.error() != 0) return describe_failure(call.request, reply);
     identity_ = identity;
     return "";
 }
 
 std::string OfflineDirectory::set_aside(std::string_view directory, std::string* name) {
-    const std::filesystem::path folder(path_);
-    std::error_code unreadable;
     name->clear();
-    if (!std::filesystem::exists(folder / directory, unreadable)) return "";
+    DiskCall look;
+    look.list_directories("");
+    Payload nothing;
+    const pb::DiskReply listed = disk_(look.request, Payload(), &nothing);
+    if (listed.error() != 0) return describe_failure(look.request, listed);
+    const auto exists = [&listed](std::string_view folder) {
+        return std::ranges::count(listed.files(), str_cat(folder, "/"), &pb::DiskFile::name) > 0;
+    };
+    if (!exists(directory)) return "";
     std::string free = str_cat(directory, ".before-recover");
-    for (int i = 2; std::filesystem::exists(folder / free, unreadable); i++) {
-        free = str_cat(directory, ".before-recover-", i);
-    }
+    for (int i = 2; exists(free); i++) free = str_cat(directory, ".before-recover-", i);
     DiskCall call;
     call.rename(directory, free);
-    Payload nothing;
-    const pb::DiskReply reply = files_->execute(call.request, Payload(), &nothing);
+    const pb::DiskReply reply = disk_(call.request, Payload(), &nothing);
     if (reply.error() != 0) return describe_failure(call.request, reply);
     *name = std::move(free);
     return "";
@@ -225,7 +234,7 @@ std::string OfflineDirectory::set_replicas_aside(const std::string& founding) {
     look.make_directory(kGroupMarksDirectory);
     look.list(kGroupMarksDirectory);
     Payload nothing;
-    const pb::DiskReply listed = files_->execute(look.request, Payload(), &nothing);
+    const pb::DiskReply listed = disk_(look.request, Payload(), &nothing);
     if (listed.error() != 0) return describe_failure(look.request, listed);
     DiskCall call;
     call.replace(str_cat(kGroupMarksDirectory, "/", kRecoveredMark), Payload(std::string("1")));
@@ -234,7 +243,7 @@ std::string OfflineDirectory::set_replicas_aside(const std::string& founding) {
         if (!mark || mark->founding || mark->since == 0) continue;
         call.rename(mark->path(), GroupMark{mark->group, mark->since, founding}.path());
     }
-    const pb::DiskReply reply = files_->execute(call.request, call.payload, &nothing);
+    const pb::DiskReply reply = disk_(call.request, call.payload, &nothing);
     return reply.error() == 0 ? "" : describe_failure(call.request, reply);
 }
 

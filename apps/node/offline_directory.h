@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -27,11 +28,14 @@ struct OfflineLog {
 
 class OfflineDirectory {
  public:
+    using Disk = std::function<pb::DiskReply(const pb::DiskRequest& request, const Payload& in, Payload* out)>;
+
     // Empty: it is locked and its identity read. Else why not, and what to do.
     [[nodiscard]] std::string open(const std::string& path);
     [[nodiscard]] std::string open_unlocked(const std::string& path);  // For reading while the node may be running.
+    [[nodiscard]] std::string open_on(Disk disk, const std::string& path);  // Any disk; `path` is only for messages.
     const pb::Identity& identity() const { return identity_; }
-    DiskFiles& files() { return *files_; }
+    const Disk& disk() const { return disk_; }
 
     [[nodiscard]] std::string read_log(OfflineLog* log);  // The replicator module defines it.
     [[nodiscard]] std::string read_entry(const OfflineLog& log, uint64_t index, Record* record);
@@ -51,8 +55,8 @@ class OfflineDirectory {
     pb::StartLog start_of_log(std::string_view directory) const;
     std::string read_raft_log(OfflineLog* log);
 
-    std::string path_;
-    std::unique_ptr<DiskFiles> files_;
+    std::unique_ptr<DiskFiles> files_;  // Null after open_on() alone.
+    Disk disk_;
     pb::Identity identity_;
 };
 

@@ -1,6 +1,7 @@
 #include "apps/salvage/file_salvage.h"
 
 #include "apps/salvage/damaged_maps.h"
+#include "runtime/check.h"
 #include "runtime/names.h"
 #include "runtime/text.h"
 
@@ -19,8 +20,8 @@ Inode private_directory(uint64_t time_us) {
     return inode;
 }
 
-void walk_inode(const auto& by_inode_and_name, uint64_t inode, const auto& visit, const auto& lose) {
-    DamagedMaps::walk(by_inode_and_name, visit, lose, EntryKey{inode, ""}, EntryKey{inode + 1, ""});
+void walk_inode(const auto& by_inode_and_name, uint64_t inode, const auto& visit, const auto& on_gap) {
+    DamagedMaps::walk(by_inode_and_name, visit, on_gap, EntryKey{inode, ""}, EntryKey{inode + 1, ""});
 }
 
 }  // namespace
@@ -43,12 +44,19 @@ void FileSalvage::run() {
         root = private_directory(1);  // Chunks that are older than the root would count as another cluster's.
         root->mode = 0755;
         root->parent = kRootInode;
-        on_loss_("/", "the directory's owner, mode and times are lost");
+        lose("/", "the directory's owner, mode and times are lost");
     }
     add_inode(kRootInode, *root, {});
     copy_tree(kRootInode, "");
     if (has_orphans_) adopt_orphans();
     forget_unused_chunks();
+    // Clients and the log name inodes by number, so none may be given twice.
+    SANDSTORE_CHECK(new_.inodes_.next_id() > old_.inodes_.next_id(), "next inode=", new_.inodes_.next_id());
+}
+
+void FileSalvage::lose(const std::string& name, const std::string& reason) {
+    has_losses_ = true;
+    on_loss_(name, reason);
 }
 
 void FileSalvage::end_step() {
@@ -65,7 +73,7 @@ void FileSalvage::copy_small_tables() {
             "the list of tables or the users and policies are damaged; restore a backup into a new cluster");
     }
     if (!DamagedMaps::move(&damaged_.grants_, &rebuilt_.grants_))
-        on_loss_(str_cat("/", kObjectData), "the content of the objects written last may be lost");
+        lose(str_cat("/", kObjectData), "the content of the objects written last may be lost");
     DamagedMaps::move(&damaged_.sessions_, &rebuilt_.sessions_);
     DamagedMaps::move(&damaged_.namespace_.jobs_, &new_.jobs_);
     rebuilt_.applied_index_ = new_.index_ = damaged_.applied_index_;
@@ -81,12 +89,12 @@ void FileSalvage::find_lost_settings() {
     const auto trim = [this](const auto&...) { pages_.trim(); };
     DamagedMaps::walk(old_.attributes_.values(), trim, [&](const auto& gap) {
         for (const auto& [key, value] : gap.guesses) lacking_attributes_.insert(key.directory);
-        on_loss_(str_cat("/ (inodes ", gap.from ? gap.from->directory : kRootInode, " to ",
+        lose(str_cat("/ (inodes ", gap.from ? gap.from->directory : kRootInode, " to ",
                          gap.to ? gap.to->directory : old_.inodes_.next_id(), ")"),
                  str_cat(gap.entries, " extended attributes, ACLs, quotas or link targets are lost"));
     });
     DamagedMaps::walk(old_.inodes_.wishes(), trim, [&](const auto& gap) {
-        on_loss_(str_cat("/ (inodes from ", gap.from.value_or(kRootInode), ")"),
+        lose(str_cat("/ (inodes from ", gap.from.value_or(kRootInode), ")"),
                  str_cat(gap.entries, " settings for replication or erasure coding are lost"));
     });
 }
@@ -106,6 +114,8 @@ void FileSalvage::copy_tree(uint64_t top, std::string path) {
             if (entry.name.empty()) return;  // It holds the removed trees.
             if (copy_entry(directory, entry.name, id, prefix + entry.name))
                 pending.emplace_back(id, prefix + entry.name);
+            SANDSTORE_CHECK(has_losses_ || new_.inodes_.find_entry(directory, entry.name) == id, prefix, entry.name,
+                            " is left out, but no loss was reported");
             end_step();
         };
         std::vector<MapGap<EntryKey, uint64_t>> gaps;
@@ -115,12 +125,12 @@ void FileSalvage::copy_tree(uint64_t top, std::string path) {
             has_orphans_ = true;
             const std::string from = gap.from && gap.from->directory == directory ? gap.from->name : "";
             const std::string to = gap.to && gap.to->directory == directory ? gap.to->name : "";
-            on_loss_(prefix + from + "...",
+            lose(prefix + from + "...",
                      str_cat("the directory's entries from ", from.empty() ? "the first" : "\"" + from + "\"",
                              to.empty() ? " to the last" : " to before \"" + to + "\"", " are lost"));
             for (const auto& [entry, id] : gap.guesses) {
                 if (!entry.name.empty() && entry.name >= from && (to.empty() || entry.name < to))
-                    on_loss_(prefix + entry.name, str_cat("the name of inode ", id, " is lost"));
+                    lose(prefix + entry.name, str_cat("the name of inode ", id, " is lost"));
             }
         }
     }
@@ -132,26 +142,29 @@ bool FileSalvage::copy_entry(uint64_t directory, const std::string& name, uint64
     if (!inode) {
         has_orphans_ = true;
         inode = directory_for(id, directory, name);
-        on_loss_(path, inode ? "the directory's owner, mode and times are lost" : "the file or directory is lost");
+        lose(path, inode ? "the directory's owner, mode and times are lost" : "the file or directory is lost");
         if (!inode) return false;
     }
     if (inode->is_directory() && is_kept(id)) return false;
     const std::vector<FileExtent> extents = readable_extents(*inode);
     if (inode->is_file() && extents.size() != inode->extents) {
         has_orphans_ = has_orphans_ || !extents.empty();
-        on_loss_(path,
+        lose(path,
                  extents.empty() ? "the file is lost" : str_cat("a part of the file is lost; the rest is inode ", id));
         return false;
     }
     if (inode->kind == InodeKind::kSymbolicLink &&
         !DamagedMaps::find(old_.attributes_.values(), EntryView{id, AttributeTable::kLinkTarget})) {
-        on_loss_(path, "the symbolic link is lost");
+        lose(path, "the symbolic link is lost");
         return false;
     }
     if (lacking_attributes_.contains(id))
-        on_loss_(path + " (attributes)", "extended attributes, an ACL or a quota are lost");
+        lose(path + " (attributes)", "extended attributes, an ACL or a quota are lost");
     if (inode->is_directory()) inode->parent = directory;
     if (!is_kept(id)) add_inode(id, *inode, extents);
+    // A file that has lost bytes must not look intact under its old name.
+    SANDSTORE_CHECK(!inode->is_file() || new_.inodes_.at(id).stored_bytes == inode->stored_bytes, path, " keeps ",
+                    new_.inodes_.at(id).stored_bytes, " of ", inode->stored_bytes, " bytes");
     add_name(directory, name, id);
     return inode->is_directory();
 }
@@ -174,6 +187,7 @@ std::optional<Inode> FileSalvage::directory_for(uint64_t id, uint64_t parent, st
 }
 
 void FileSalvage::add_name(uint64_t directory, const std::string& name, uint64_t id) {
+    SANDSTORE_CHECK(new_.inodes_.find_entry(directory, name) == 0, name, " exists in directory ", directory);
     {
         auto child = new_.inodes_.edit(id);
         child->is_named = true;
@@ -228,6 +242,7 @@ void FileSalvage::add_chunk(const ChunkKey& key) {
 }
 
 void FileSalvage::add_inode(uint64_t id, Inode inode, const std::vector<FileExtent>& extents) {
+    SANDSTORE_CHECK(!is_kept(id), "inode ", id, " would be overwritten");
     inode.links = inode.is_directory() ? 2 : 0;
     inode.home = inode.stored_bytes = 0;  // Or the number of entries.
     inode.extents = static_cast<uint32_t>(extents.size());

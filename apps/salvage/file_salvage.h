@@ -24,6 +24,7 @@ class FileSalvage {
 
  private:
     void end_step();
+    void lose(const std::string& name, const std::string& reason);
     void copy_small_tables();
     void find_lost_settings();
     void copy_tree(uint64_t top, std::string path);
@@ -48,7 +49,8 @@ class FileSalvage {
     const std::function<void()> on_growth_;
     std::set<uint64_t> lacking_attributes_;
     uint64_t steps_ = 0;
-    bool has_orphans_ = false;
+    bool has_losses_ = false;   // A loss has been reported. Until then, no name may be left out.
+    bool has_orphans_ = false;  // An inode may have lost its name, and is looked for at the end.
     uint64_t lost_and_found_ = 0;
     std::string lost_and_found_name_ = "lost+found";
 };

@@ -4,6 +4,7 @@
 #include "actors/keyspace/keyspace_table.h"
 #include "actors/keyspace/layout.h"
 #include "apps/salvage/table_salvage.h"
+#include "runtime/check.h"
 #include "runtime/event_runtime.h"
 #include "runtime/hex.h"
 
@@ -49,6 +50,7 @@ void TableSalvage::for_each_keyspace_row(const OnRow& visit) {
     walk(count, true);
     if (intact == table().rows().size()) return walk(visit, false);
 
+    SANDSTORE_CHECK(has_lost_rows_ || intact > table().rows().size(), "the history is dropped without a reported loss");
     meta.is_indexed = true;
     meta.retention_us = keyspace::kDefaultRetentionUs;
     meta.quota_bytes = keyspace::kDefaultQuotaBytes;

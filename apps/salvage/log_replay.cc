@@ -1,6 +1,7 @@
 #include "apps/salvage/log_replay.h"
 
 #include "apps/terminal/units.h"
+#include "runtime/check.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -54,6 +55,8 @@ size_t LogReplay::count_exact(std::span<const Record> records, const ReplicatedS
 }
 
 void LogReplay::apply_after_salvage(const Record& record, FileState* salvaged) {
+    SANDSTORE_CHECK(record.index == salvaged->applied_index() + 1, "entry ", record.index, " does not follow ",
+                    salvaged->applied_index());
     pb::Command command;
     if (record.type == RecordType::kCommand) command.ParseFromString(record.data.to_string());
     const pb::Mutation& mutation = command.mutation();

@@ -3,6 +3,7 @@
 #include "actors/keyspace/keyspace_table.h"
 #include "actors/objects/bucket_name.h"
 #include "actors/objects/object_keys.h"
+#include "runtime/check.h"
 #include "runtime/hex.h"
 #include "runtime/text.h"
 
@@ -24,6 +25,7 @@ std::string TableSalvage::shown(std::string_view row) const {
 }
 
 void TableSalvage::lose_row(std::string_view row) {
+    has_lost_rows_ = true;
     if (is_bucket_table(name_) && kind_of(row) == RowKind::kIndex) return;  // The object is readable without it.
     const std::string what =
         !is_bucket_table(name_)
@@ -34,6 +36,7 @@ void TableSalvage::lose_row(std::string_view row) {
 }
 
 void TableSalvage::lose_rows(std::string_view amount, std::string_view from, std::string_view to) {
+    has_lost_rows_ = true;
     on_loss_(str_cat(kLostRowPrefix, name_, "/", shown(from), "..."),
              str_cat(amount, amount == "1" ? " row is" : " rows are", " lost, from ",
                      from.empty() ? "the first key" : str_cat("\"", shown(from), "\""),
@@ -41,13 +44,21 @@ void TableSalvage::lose_rows(std::string_view amount, std::string_view from, std
 }
 
 void TableSalvage::walk(const OnRow& visit, bool reports) {
+    uint64_t visited = 0;
+    const OnRow count = [&](std::string_view key, const RowView& row) {
+        ++visited;
+        visit(key, row);
+    };
     const auto visit_packed = [&](const SharedBytes& key, const PackedRow& packed) {
         pages_.trim();
         RowView row;
-        if (prefetch_by([&] { row = packed.unpack(); })) return visit(key, row);
+        if (prefetch_by([&] { row = packed.unpack(); })) return count(key, row);
         if (reports) lose_row(key);
     };
-    DamagedMaps::walk(table().rows(), visit_packed, [&](const Gap& gap) { walk_gap(gap, visit, reports); });
+    DamagedMaps::walk(table().rows(), visit_packed, [&](const Gap& gap) { walk_gap(gap, count, reports); });
+    // A lost page's number of rows is stored in its parent, which may be damaged too. The total is in the first page.
+    const uint64_t total = table().rows().size();
+    if (reports && !has_lost_rows_ && visited < total) lose_rows(str_cat(total - visited), table().from(), table().to());
 }
 
 void TableSalvage::walk_gap(const Gap& gap, const OnRow& visit, bool reports) {
@@ -63,7 +74,7 @@ void TableSalvage::walk_gap(const Gap& gap, const OnRow& visit, bool reports) {
         const bool has_its_hash =
             prefetch_by([&] { row = guess.second.unpack(); }) && RowTable::hash_of(key, row) == guess.second.hash();
         if (!has_its_hash && weight != gap.weight) continue;
-        --unnamed;
+        unnamed -= unnamed == 0 ? 0 : 1;
         if (has_its_hash && weight == gap.weight) {
             visit(key, row);
         } else if (reports) {
@@ -106,6 +117,7 @@ void TableSalvage::for_each_bucket_row(const OnRow& visit) {
 }
 
 void TableSalvage::rebuild(uint64_t index, TableState* state, const std::function<void()>& on_growth) {
+    SANDSTORE_CHECK(state->rows_.rows().empty(), "table ", name_, " would be rebuilt over existing rows");
     state->applied_index_ = index;
     state->clock_us_ = damaged_.clock_us_;
     if (!DamagedMaps::move(&damaged_.sessions_, &state->sessions_)) {
@@ -129,6 +141,11 @@ void TableSalvage::rebuild(uint64_t index, TableState* state, const std::functio
         told_bytes = rows.memory_bytes();
         on_growth();
     });
+    SANDSTORE_CHECK(has_lost_rows_ || rows.rows().size() >= table().rows().size(), "table ", name_, " keeps ",
+                    rows.rows().size(), " of ", table().rows().size(), " rows, but no loss was reported");
+    // Clients compare versions, so none may be given twice. The range must still fit the root group's record.
+    SANDSTORE_CHECK(rows.version() >= table().version() && rows.from() == table().from() && rows.to() == table().to(),
+                    "table=", name_, " version=", rows.version(), " before=", table().version());
 }
 
 }  // namespace sandstore
