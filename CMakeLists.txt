@@ -76,7 +76,7 @@ sandstore_library(actors/directory_bucket USES actors/fs actors/objects)
 sandstore_library(actors/root USES actors/directory_bucket)
 sandstore_library(actors/frontend USES actors/keyspace actors/placement actors/root)
 sandstore_library(actors/groups COLD USES actors/frontend actors/range
-                  HOT group_actors group_host group_host_pulse group_host_shards group_pulse)
+                  HOT group_actors group_host group_host_pulse group_host_shards group_pulse ALONE group_survivor)
 sandstore_library(actors/shard USES actors/table)
 
 sandstore_library(client USES net actors/fs actors/objects actors/stripe ALONE no_tls)

@@ -188,10 +188,12 @@ sandstore_test(sim_votes_test sim/votes sim LINK sandstore_planted)
 sandstore_test(sim_hosts_test sim/hosts sim LINK sandstore_planted)
 
 # Forced recovery and salvage, interrupted at every step. Their files with injected bugs must be listed as ALONE.
-sandstore_test(sim_recovery_test sim/recovery sim LINK sandstore_planted ${default_modules} sandstore_apps_sandstore)
-foreach(name cluster/forced_recovery cluster/range_adoption fsck/replica_salvage)
-    target_sources(sim_recovery_test PRIVATE ${PROJECT_SOURCE_DIR}/apps/${name}.cc)
+sandstore_test(sim_recovery_test sim/recovery sim LINK sandstore_sim ${default_modules} sandstore_apps_sandstore)
+foreach(name actors/groups/group_survivor apps/cluster/forced_recovery apps/cluster/range_adoption
+        apps/fsck/replica_salvage)
+    target_sources(sim_recovery_test PRIVATE ${PROJECT_SOURCE_DIR}/${name}.cc)
 endforeach()
+target_compile_definitions(sim_recovery_test PRIVATE SANDSTORE_PLANTED_FAULTS)
 
 # The simulator's command, and the same that can plant faults.
 set(SIM_SOURCES sim/app/command_line.cc sim/app/many_seeds.cc sim/app/planted_list.cc sim/app/simulator.cc)

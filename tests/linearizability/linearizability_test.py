@@ -35,9 +35,8 @@ ROUNDS = int(os.environ.get("SANDSTORE_TEST_ROUNDS", "4"))
 SEED = int(os.environ.get("SANDSTORE_TEST_SEED") or random.randrange(1 << 30))
 ETCD_LOADS = ["put-delete-lease", "kubernetes", "put", "kubernetes-create-delete"]
 FLAGS = {"repair-interval": "1s"}
-# Ranges are merged when two together have a quarter of the rows, for a tenth of the repair delay. An overwritten
-# object keeps a row until its content is reclaimed.
-SMALL_RANGES = {"range-rows": str(TIDE_OBJECTS // 2), "repair-delay": "10s", "s3-reclaim-delay": "1s"}
+# Ranges are merged when two together have a quarter of the rows, for a tenth of the repair delay.
+SMALL_RANGES = {"range-rows": str(TIDE_OBJECTS // 2), "repair-delay": "10s"}
 OPERATIONS_MIN = 200  # A history with fewer completed ones proves too little.
 
 Script = Callable[[FaultyCluster], None]
@@ -80,8 +79,8 @@ def etcd_clients(cluster: FaultyCluster, path: pathlib.Path, *flags: str) -> Ite
 
 
 @contextlib.contextmanager
-def s3_clients(cluster: FaultyCluster, path: pathlib.Path) -> Iterator[ObjectLoad]:
-    load = ObjectLoad([node.s3_port for node in cluster.nodes], cluster.dice.randrange(1 << 30)).start()
+def s3_clients(cluster: FaultyCluster, path: pathlib.Path, has_chunks: bool = True) -> Iterator[ObjectLoad]:
+    load = ObjectLoad([node.s3_port for node in cluster.nodes], cluster.dice.randrange(1 << 30), has_chunks).start()
     try:
         yield load
         cluster.await_health()
@@ -196,7 +195,8 @@ class Histories(HistoryTest):
 
     def test_s3_during_splits_and_merges(self) -> None:
         def record(cluster: FaultyCluster, path: pathlib.Path, _: int) -> None:
-            with s3_clients(cluster, path) as load:
+            # Each replaced chunk leaves a row for a minute, with which no range would be small.
+            with s3_clients(cluster, path, has_chunks=False) as load:
                 splits_and_merges(cluster, load)
         self.check("s3", record, **SMALL_RANGES)
 
@@ -259,12 +259,13 @@ class Controls(HistoryTest):
         with self.cluster() as (cluster, path):
             with s3_clients(cluster, path) as load:
                 stale, other = cluster.nodes[:2]
-                reader, writer = ObjectClient(stale.s3_port, load.history, "one"), ObjectClient(other.s3_port, load.history)
+                reader = ObjectClient(stale.s3_port, load.history, "one")
+                writer = ObjectClient(other.s3_port, load.history)
                 wait_until("a write", lambda: writer.write("control", b"old") and writer.versions.get("control"))
                 wait_until("it is read", lambda: reader.get("control") and reader.versions == writer.versions)
                 with cluster.isolate([stale]):
-                    wait_until("a later write", lambda: writer.write("control", b"new") and reader.versions != writer.versions,
-                               HEALING_S)
+                    wait_until("a later write", lambda: writer.write("control", b"new")
+                               and reader.versions != writer.versions, HEALING_S)
                     wait_until("a stale read", lambda: reader.get("control"), HEALING_S)
             self.assert_rejected(judge("s3", path), "linearization")
 

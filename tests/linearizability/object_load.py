@@ -1,5 +1,4 @@
 """S3 clients that record each request with its times and outcome, for checker/s3_judge.go."""
-import hashlib
 import http.client
 import itertools
 import random
@@ -14,7 +13,8 @@ BUCKET = "history"
 # between them.
 HOT_KEYS = [f"{letter}-hot" for letter in "abcdef"]
 REQUEST_TIMEOUT_S = 15
-TIDE_OBJECTS = 160
+CHUNK_BYTES = 20_000  # Too many for the object's row.
+TIDE_OBJECTS = 120
 
 Operation = dict[str, object]
 
@@ -80,7 +80,7 @@ class ObjectClient:
             self.record(key, call, kind, version, "condition-failed", expected)
         return answer is not None
 
-    def act(self, dice: random.Random) -> bool:
+    def act(self, dice: random.Random, has_chunks: bool) -> bool:
         """One random request. False: the node did not respond."""
         key = dice.choice(HOT_KEYS)
         kind = dice.choices(["get", "list", "put", "delete"], [4, 1, 4, 1])[0]
@@ -89,15 +89,14 @@ class ObjectClient:
         expected = self.versions.get(key, "") if dice.random() < 0.7 else None
         if kind == "delete":
             return self.write(key, None, expected or None)
-        # In the bucket's row, or in a chunk.
-        return self.write(key, hashlib.shake_128(dice.randbytes(16)).digest(dice.choice([32, 32, 32, 20_000])), expected)
+        return self.write(key, dice.randbytes(CHUNK_BYTES if has_chunks and dice.random() < 0.3 else 32), expected)
 
 
 class ObjectLoad:
     """Runs from start() to finish(), which returns the history."""
 
-    def __init__(self, ports: list[int], seed: int) -> None:
-        self.ports, self.seed = ports, seed
+    def __init__(self, ports: list[int], seed: int, has_chunks: bool) -> None:
+        self.ports, self.seed, self.has_chunks = ports, seed, has_chunks
         self.history: list[Operation] = []
         self.stopping = threading.Event()
         self.threads: list[threading.Thread] = []
@@ -108,7 +107,7 @@ class ObjectLoad:
         S3(self.ports[0]).put(BUCKET)
         for number, port in zip(range(6), itertools.cycle(self.ports)):
             client, dice = ObjectClient(port, self.history), random.Random(f"{self.seed}-{number}")
-            self.repeat(lambda client=client, dice=dice: client.act(dice), 0.08)
+            self.repeat(lambda client=client, dice=dice: client.act(dice, self.has_chunks), 0.08)
         return self
 
     def repeat(self, step: Callable[[], bool], pause_s: float) -> None:
