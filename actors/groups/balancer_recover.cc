@@ -29,6 +29,13 @@ void add_holder(const std::string& node, const pb::RaftStatus& status, pb::Recov
     if (std::ranges::count(own.learners(), node) == 0) report->add_unfinished(node);
 }
 
+// The group has just been recovered from this replica, which has not begun the new life yet. Taking it for a replica
+// without data would give the group up, and with it the only copy.
+bool is_about_to_go_on(const pb::Group& group, const pb::RaftStatus& status) {
+    return group.recovered_at() != 0 && group.replicas_size() == 1 && !status.configuration().voters().empty() &&
+           status.configuration().founding() != founding_of_recovered(group);
+}
+
 pb::RecoveryReport report_on(const pb::Group& group, const std::map<std::string, pb::RaftStatus>& answers,
                              const std::set<std::string>& with_segments, const std::set<std::string>& up) {
     pb::RecoveryReport report;
@@ -38,6 +45,8 @@ pb::RecoveryReport report_on(const pb::Group& group, const std::map<std::string,
             if (answer != answers.end()) report.add_witnesses(replica.node());
         } else if (answer != answers.end()) {
             if (holds_data_of(group, answer->second)) add_holder(replica.node(), answer->second, &report);
+            const bool is_survivor = replica.phase() == pb::GroupReplica::STAYS;
+            if (is_survivor && is_about_to_go_on(group, answer->second)) report.add_starting(replica.node());
         } else if (!up.contains(replica.node())) {
             report.add_silent(replica.node());
         } else if (replica.phase() != pb::GroupReplica::COMES && replica.phase() != pb::GroupReplica::STANDBY_COMES) {

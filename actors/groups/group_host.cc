@@ -455,6 +455,11 @@ void GroupHost::remember_marks(const pb::DiskReply& reply) {
 
 // --- The actors of a group -------------------------------------------------------------------------------------------
 
+// Whether that entry of the root log is from before the last `cluster recover`. True as long as `root` is unknown.
+static bool predates_recovery(uint64_t index, const std::optional<pb::RaftConfiguration>& root) {
+    return !root || (!root->recovered_indexes().empty() && index <= *root->recovered_indexes().rbegin());
+}
+
 void GroupHost::start(const pb::Group& group, Context& context) {
     const uint32_t id = group.id();
     running_[id] = group.recovered_at();
@@ -486,6 +491,10 @@ void GroupHost::start(const pb::Group& group, Context& context) {
         raft.set_join(true);
     }
     if (group.recovered_at() != 0) fill_life(group, &raft);
+    if (raft.join() && set_aside_.was_recovered && predates_recovery(own_replica(group)->since(), set_aside_.root)) {
+        // The lost root entries may have moved the replica away. With `join`, this keeps an empty log from voting.
+        for (const pb::RaftStorage& founder : group.founders()) raft.add_bootstrap_voters(founder.id());
+    }
     // The operator chooses the root group's leader; the other leaders are spread over the nodes above priority 0.
     // Placement ignores priorities, so a group may have no live replica on such a node.
     constexpr uint32_t kLastResortPriority = 11;  // Just above a witness, which cannot serve its shard.

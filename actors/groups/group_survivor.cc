@@ -101,9 +101,9 @@ std::string choose_survivor(const pb::Group& group, const std::map<std::string, 
     const auto& [survivor, chosen] = *std::ranges::max_element(found, {}, rank);
     for (const auto& [node, other] : found) {
         const bool lacks_documents = with_segments.contains(survivor) && !with_segments.contains(node);
-        SANDSTORE_CHECK(!has_terms || lacks_documents || !holds_data_of(group, other) ||
-                            end_of_log(other) <= end_of_log(chosen),
-                        "group ", group.id(), " would continue on ", survivor, ", but ", node, " has a newer log");
+        SANDSTORE_CHECK(
+            !has_terms || lacks_documents || !holds_data_of(group, other) || end_of_log(other) <= end_of_log(chosen),
+            "group ", group.id(), " would continue on ", survivor, ", but ", node, " has a newer log");
     }
     return survivor;
 }

@@ -55,7 +55,7 @@ RaftCore::RaftCore(RaftOptions options, const pb::LogRecovered& recovered, const
         configuration().voters().size() == 1 && !configuration().is_joint() && is_self(configuration().voters()[0]);
     if (!begins && is_only_voter && !options_.lease_reads && may_stand()) election_deadline_us_ = input.now_us;
     // From here on the log says who votes.
-    options_.bootstrap_voters = {};
+    if (!options_.join) options_.bootstrap_voters = {};  // See is_log_up_to_date().
     options_.bootstrap_storages = {};
     finish_event();
 }

@@ -133,6 +133,10 @@ bool RaftCore::may_stand() const {
 // What this node once acknowledged counts like what it holds: a commit may rest on it.
 bool RaftCore::is_log_up_to_date(uint64_t last_index, uint64_t last_term) const {
     if (planted("vote-for-shorter-log")) return true;
+    // A table's replica that is told its first voters but must join may have had a log, and deleted it on the word of
+    // root entries that `cluster recover` has lost (GroupHost::start). Its vote could elect an outdated replica.
+    const bool may_have_had_log = options_.may_sleep && options_.join && !options_.bootstrap_voters.empty();
+    if (may_have_had_log && terms_.last_index() == 0) return false;
     const LogEnd candidate{last_term, last_index};
     if (!is_up_to(owed_, candidate) && !planted("debtor-votes")) return false;
     return is_up_to({terms_.last_term(), terms_.last_index()}, candidate);

@@ -194,14 +194,16 @@ int refused_plan(Client& client, const RestoreSelection& selection, const pb::Ba
     const std::string id = record_id_of(selection, backup_id);
     const Result<pb::ClusterStatus> cluster = client.cluster_status();
     const auto has_record = [&id](const pb::NodeStatus& node) {
-        return std::ranges::count(node.raft().configuration().unfinished_commands(), id, &pb::UnfinishedCommand::id) > 0;
+        return std::ranges::count(node.raft().configuration().unfinished_commands(), id, &pb::UnfinishedCommand::id) >
+               0;
     };
     if (!cluster.ok() || std::ranges::none_of(cluster->nodes(), has_record)) return exit_status;
     const bool has_identities = selection.files && selection.all_tables && !header.identities().empty();
-    backup_says(str_cat("notice: an earlier run of this restore was interrupted, perhaps after it had put all data in "
-                        "place. If the data is there, ",
-                        has_identities ? "restore users, keys and policies with --only=identities, and " : "",
-                        "run `sandstore cluster dismiss ", id, "`"));
+    backup_says(
+        str_cat("notice: an earlier run of this restore was interrupted, perhaps after it had put all data in "
+                "place. If the data is there, ",
+                has_identities ? "restore users, keys and policies with --only=identities, and " : "",
+                "run `sandstore cluster dismiss ", id, "`"));
     return exit_status;
 }
 

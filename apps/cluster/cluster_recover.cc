@@ -129,7 +129,8 @@ std::string recover(OfflineDirectory& directory) {
         print_plan(identity, FLAGS_data_dir);
         return "";
     }
-    if (std::string problem = prepare_to_lead(directory, log, random_seed_of_system()); !problem.empty()) return problem;
+    if (std::string problem = prepare_to_lead(directory, log, random_seed_of_system()); !problem.empty())
+        return problem;
     std::fputs(str_cat("\n", kWhatItCosts).c_str(), stdout);
     print_next_steps(identity);
     return "";

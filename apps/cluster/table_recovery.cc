@@ -385,8 +385,7 @@ class TableRecovery {
     bool repair(const RangeCoverage& coverage, const std::string& table) {
         RangeOutcome& outcome = outcome_of(coverage.repaired_group, table);
         outcome.is_dead = outcome.is_dead && !outcome.left.empty();
-        outcome.adoption =
-            str_cat(options_.force ? "corrected" : "would correct", " its record: ", coverage.reason);
+        outcome.adoption = str_cat(options_.force ? "corrected" : "would correct", " its record: ", coverage.reason);
         if (!options_.force) return true;
         pb::RecoverGroup request;
         *request.mutable_adopt() = coverage.repair;
@@ -409,8 +408,7 @@ class TableRecovery {
         }
         if (shards.empty()) return "";
         std::vector<ShardRecovery> found;
-        const ClientStatus status =
-            cluster_.recover_shards(shards, options_.force, &found);
+        const ClientStatus status = cluster_.recover_shards(shards, options_.force, &found);
         for (const ShardRecovery& shard : found) {
             RangeOutcome& outcome = outcome_of(shard.group, shard.table);
             outcome.lacks_documents = true;

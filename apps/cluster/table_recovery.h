@@ -39,21 +39,22 @@ class RecoveryCluster {
 };
 
 struct TableRecoveryOptions {
-    pb::RaftConfiguration root;          // The root group's current configuration.
-    std::set<std::string> up;            // The members that respond.
-    std::set<std::string> tables;        // The tables to check. Empty: all.
-    bool force = false;                  // False: a dry run, which changes nothing.
-    bool discards_lost_catalog = false;  // With `force`: a search catalog without any replica is replaced by an empty one.
-    uint64_t timeout_us = 0;             // How long to wait without progress.
+    pb::RaftConfiguration root;    // The root group's current configuration.
+    std::set<std::string> up;      // The members that respond.
+    std::set<std::string> tables;  // The tables to check. Empty: all.
+    bool force = false;            // False: a dry run, which changes nothing.
+    bool discards_lost_catalog =
+        false;                // With `force`: a search catalog without any replica is replaced by an empty one.
+    uint64_t timeout_us = 0;  // How long to wait without progress.
 };
 
 // What was, or would be, done with one range. It is one line of the command's output.
 struct RangeOutcome {
     std::string table;
-    std::string silent;    // The nodes that do not respond, separated by commas.
-    std::string left;      // The nodes that still have the range's data, separated by commas.
-    std::string survivor;  // The node on which the range continues. Empty: it was not recovered.
-    std::string problem;   // Why the range does not work. Empty: it does, or would.
+    std::string silent;            // The nodes that do not respond, separated by commas.
+    std::string left;              // The nodes that still have the range's data, separated by commas.
+    std::string survivor;          // The node on which the range continues. Empty: it was not recovered.
+    std::string problem;           // Why the range does not work. Empty: it does, or would.
     std::string adoption;          // What was, or would be, changed in the root group's records.
     bool is_dead = false;          // The range had no majority.
     bool lacks_documents = false;  // The range is a shard, and no data replica had all documents.

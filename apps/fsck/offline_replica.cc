@@ -80,7 +80,8 @@ pb::DiskReply OfflineReplica::execute(const DiskCall& call, Payload* out) const 
 
 void OfflineReplica::reload() {
     std::vector<pb::SnapshotMeta> found;
-    if (std::string problem = directory_.read_snapshots(snapshot_folder(group_.id()), &found); !problem.empty())
+    if (std::string problem = directory_.read_snapshots(snapshot_folder(group_.id()), &found, &has_damaged_snapshot_);
+        !problem.empty())
         throw PageFailure{pb::STATUS_UNAVAILABLE, std::move(problem)};
     if (found.empty()) found.emplace_back();
     snapshots_ = std::move(found);

@@ -22,6 +22,7 @@ class OfflineReplica {
     const pb::Group& group() const { return group_; }
     const pb::SnapshotMeta& snapshot() const { return snapshots_.front(); }  // The newest one.
     bool is_only_replica() const;
+    bool has_damaged_snapshot() const { return has_damaged_snapshot_; }  // Or an unreadable one, which may be newer.
 
     // Reads every page of the newest checkpoint, and describes the first damage. If the node may be running, it
     // waits between its attempts for the node to finish a compaction.
@@ -45,6 +46,7 @@ class OfflineReplica {
     const ExecuteOnDisk disk_;
     pb::Group group_;
     std::vector<pb::SnapshotMeta> snapshots_;  // Never empty.
+    bool has_damaged_snapshot_ = false;
     std::unique_ptr<PageDatabase> database_;
 };
 

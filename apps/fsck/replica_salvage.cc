@@ -106,7 +106,8 @@ class NewDatabase {
     uint64_t last_copied_ = 0;
 };
 
-void salvage_files(OfflineDirectory& directory, const OfflineLog& log, const SalvageOptions& options, OfflineReplica* replica) {
+void salvage_files(OfflineDirectory& directory, const OfflineLog& log, const SalvageOptions& options,
+                   OfflineReplica* replica) {
     NewDatabase database(*replica, options);
     DamagedPages pages = replica->pages();
     pb::StartStateMachine settings;
@@ -176,9 +177,12 @@ bool may_lose_data(const pb::RaftConfiguration& root, const pb::Group& group, bo
 bool salvage_replica(OfflineDirectory& directory, uint32_t group, const SalvageOptions& options) {
     OfflineReplica replica(directory, group);
     const std::string damage = replica.find_damage(false);
+    if (replica.has_damaged_snapshot() && replica.snapshot().index() == 0)
+        throw_if("its snapshot files are damaged or unreadable, so its pages cannot be checked; check the disk");
     if (damage.empty()) return false;
     options.on_loss(label_of(replica.group()), str_cat("damaged (", damage, ")"));
-    if (options.force) replica.remove_unused_databases();  // Of an interrupted run.
+    // An interrupted run leaves a database behind. But one may also belong to a snapshot that is unreadable for now.
+    if (options.force && !replica.has_damaged_snapshot()) replica.remove_unused_databases();
     if (copy_whole(options, &replica)) {
         options.on_loss(label_of(replica.group()), "every page can be recovered, so nothing is lost");
         return true;

@@ -187,7 +187,8 @@ std::string OfflineDirectory::read_group_entries(uint32_t group, uint64_t after,
     return "";
 }
 
-std::string OfflineDirectory::read_snapshots(std::string_view folder, std::vector<pb::SnapshotMeta>* found) {
+std::string OfflineDirectory::read_snapshots(std::string_view folder, std::vector<pb::SnapshotMeta>* found,
+                                             bool* has_damaged) {
     pb::StartSnapshots start_snapshots;
     start_snapshots.set_cluster_id(identity_.cluster_id());
     start_snapshots.set_node_id(identity_.node_id());
@@ -195,6 +196,7 @@ std::string OfflineDirectory::read_snapshots(std::string_view folder, std::vecto
     SnapshotRecovery snapshots(start_snapshots);
     if (std::string problem = run_recovery(disk_, &snapshots); !problem.empty()) return problem;
     for (const KeptSnapshot& kept : snapshots.result().kept) found->push_back(kept.meta);
+    if (has_damaged != nullptr) *has_damaged = !snapshots.result().damaged.empty();
     return "";
 }
 

@@ -41,8 +41,10 @@ class OfflineDirectory {
     [[nodiscard]] std::string read_entry(const OfflineLog& log, uint64_t index, Record* record);
     // The entries of a table's group after an index, from the log that these groups share.
     [[nodiscard]] std::string read_group_entries(uint32_t group, uint64_t after, std::vector<Record>* records);
-    // The intact snapshots in a folder of the directory, newest first.
-    [[nodiscard]] std::string read_snapshots(std::string_view folder, std::vector<pb::SnapshotMeta>* found);
+    // The intact snapshots in a folder of the directory, newest first. `has_damaged`, if given, is set to whether
+    // others are damaged or unreadable.
+    [[nodiscard]] std::string read_snapshots(std::string_view folder, std::vector<pb::SnapshotMeta>* found,
+                                             bool* has_damaged = nullptr);
     // Atomically, and durable when it returns.
     [[nodiscard]] std::string write_identity(const pb::Identity& identity);
     // Renames a directory in it, which need not be there; *name is what it is called then, empty when there was none.

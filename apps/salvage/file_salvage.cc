@@ -90,12 +90,12 @@ void FileSalvage::find_lost_settings() {
     DamagedMaps::walk(old_.attributes_.values(), trim, [&](const auto& gap) {
         for (const auto& [key, value] : gap.guesses) lacking_attributes_.insert(key.directory);
         lose(str_cat("/ (inodes ", gap.from ? gap.from->directory : kRootInode, " to ",
-                         gap.to ? gap.to->directory : old_.inodes_.next_id(), ")"),
-                 str_cat(gap.entries, " extended attributes, ACLs, quotas or link targets are lost"));
+                     gap.to ? gap.to->directory : old_.inodes_.next_id(), ")"),
+             str_cat(gap.entries, " extended attributes, ACLs, quotas or link targets are lost"));
     });
     DamagedMaps::walk(old_.inodes_.wishes(), trim, [&](const auto& gap) {
         lose(str_cat("/ (inodes from ", gap.from.value_or(kRootInode), ")"),
-                 str_cat(gap.entries, " settings for replication or erasure coding are lost"));
+             str_cat(gap.entries, " settings for replication or erasure coding are lost"));
     });
 }
 
@@ -126,8 +126,8 @@ void FileSalvage::copy_tree(uint64_t top, std::string path) {
             const std::string from = gap.from && gap.from->directory == directory ? gap.from->name : "";
             const std::string to = gap.to && gap.to->directory == directory ? gap.to->name : "";
             lose(prefix + from + "...",
-                     str_cat("the directory's entries from ", from.empty() ? "the first" : "\"" + from + "\"",
-                             to.empty() ? " to the last" : " to before \"" + to + "\"", " are lost"));
+                 str_cat("the directory's entries from ", from.empty() ? "the first" : "\"" + from + "\"",
+                         to.empty() ? " to the last" : " to before \"" + to + "\"", " are lost"));
             for (const auto& [entry, id] : gap.guesses) {
                 if (!entry.name.empty() && entry.name >= from && (to.empty() || entry.name < to))
                     lose(prefix + entry.name, str_cat("the name of inode ", id, " is lost"));
@@ -150,7 +150,7 @@ bool FileSalvage::copy_entry(uint64_t directory, const std::string& name, uint64
     if (inode->is_file() && extents.size() != inode->extents) {
         has_orphans_ = has_orphans_ || !extents.empty();
         lose(path,
-                 extents.empty() ? "the file is lost" : str_cat("a part of the file is lost; the rest is inode ", id));
+             extents.empty() ? "the file is lost" : str_cat("a part of the file is lost; the rest is inode ", id));
         return false;
     }
     if (inode->kind == InodeKind::kSymbolicLink &&

@@ -58,7 +58,8 @@ void TableSalvage::walk(const OnRow& visit, bool reports) {
     DamagedMaps::walk(table().rows(), visit_packed, [&](const Gap& gap) { walk_gap(gap, count, reports); });
     // A lost page's number of rows is stored in its parent, which may be damaged too. The total is in the first page.
     const uint64_t total = table().rows().size();
-    if (reports && !has_lost_rows_ && visited < total) lose_rows(str_cat(total - visited), table().from(), table().to());
+    if (reports && !has_lost_rows_ && visited < total)
+        lose_rows(str_cat(total - visited), table().from(), table().to());
 }
 
 void TableSalvage::walk_gap(const Gap& gap, const OnRow& visit, bool reports) {

@@ -46,7 +46,7 @@ class TableSalvage {
     const std::string name_;
     const OnLoss on_loss_;
     TableState damaged_;
-    bool has_lost_rows_ = false;  // A row has been given up. Until then, none may be left out.
+    bool has_lost_rows_ = false;                  // A row has been given up. Until then, none may be left out.
     std::map<std::string, std::string> rescued_;  // Intact rows of the keyspace that a lookup cannot reach.
 };
 

@@ -3,13 +3,12 @@
 // A table splits, merges and moves under load while its nodes stop at different times, so the survivors know different
 // parts of its history. `cluster recover` then fails at each of its disk operations and is repeated, and
 // `cluster recover-tables` is interrupted after each of its changes and repeated. In the end, no row may be older than
-// what any survivor had applied.
+// what any survivor had applied. Keys that only an outdated replica had may instead be reported as lost.
 //
 // Not covered: buckets and search shards, and survivors that return only after the recovery.
 #include <gtest/gtest.h>
 
 #include <algorithm>
-#include <cstdio>
 #include <functional>
 #include <map>
 #include <optional>
@@ -82,7 +81,8 @@ SimDisk::Copy fail_each_operation(const SimDisk::Copy& before, const DirectoryCo
             if (!disk.has_failed()) break;
             disk.reboot();
             if (!has_succeeded) require(run_on(disk, command).empty(), str_cat("no repetition after ", operation));
-            require(disk.files() == expected, str_cat("the directory differs after a failure at operation ", operation));
+            require(disk.files() == expected,
+                    str_cat("the directory differs after a failure at operation ", operation));
         }
     }
     return expected;
@@ -100,7 +100,8 @@ class InterruptingCluster final : public RecoveryCluster {
     Message ask(Message request) override {
         const std::string change = change_in(request->mutation().recover_group());
         Message reply = site_.cluster().call(TableSite::kClient, std::move(request));
-        const bool is_applied = reply->has_mutation_result() && reply->mutation_result().status().code() == pb::STATUS_OK;
+        const bool is_applied =
+            reply->has_mutation_result() && reply->mutation_result().status().code() == pb::STATUS_OK;
         if (is_applied && !change.empty() && changes.insert(change).second) throw Killed();
         return reply;
     }
@@ -146,6 +147,10 @@ class Disaster {
 
     // Returns the changes that `recover-tables` has made.
     std::set<std::string> run() {
+        site_.await("every node has joined", [this] {
+            return std::ranges::all_of(cluster().ids(),
+                                       [this](const auto& node) { return cluster().core_of(node) != nullptr; });
+        });
         const bool loses_root = dice_.below(4) != 0;
         work_until_all_have_stopped(loses_root);
         if (loses_root) {
@@ -209,10 +214,15 @@ class Disaster {
             const Actor* actor = cluster().runtime().node(node)->actor({pb::ACTOR_STATE_MACHINE, mark->group});
             if (actor == nullptr) continue;
             const auto& state = static_cast<const TableState&>(static_cast<const StateMachine*>(actor)->state());
+            const bool is_current =
+                !state.rows().is_closed() && std::ranges::any_of(site_.ranges(), [&](const auto& range) {
+                    return range.id() == mark->group && range.range().to() == state.rows().to();
+                });
             for (auto row = state.rows().rows().begin(); row.valid(); row.next()) {
                 const uint64_t number = std::stoull(std::string(row.value().unpack().value));
                 uint64_t& newest = newest_on_survivors_[std::string(row.key().view())];
                 newest = std::max(newest, number);
+                if (writes_.size() == writes_max_ && is_current) is_in_current_replica_.emplace(row.key().view());
             }
         }
         cluster().kill(node);
@@ -222,7 +232,7 @@ class Disaster {
     void work_until_all_have_stopped(bool loses_root) {
         const std::vector<std::string> voters(site_.members().voters().begin(), site_.members().voters().end());
         leader_ = voters[dice_.below(voters.size())];
-        const uint64_t end = 20 + dice_.below(kWrites - 20);
+        const uint64_t end = writes_max_ = 20 + dice_.below(kWrites - 20);
         std::multimap<uint64_t, std::string> stops;
         for (const std::string& node : cluster().ids()) {
             const bool is_voter = std::ranges::count(voters, node) > 0;
@@ -300,7 +310,7 @@ class Disaster {
             if (!value) {
                 require(reported_.find("no surviving replica holds") != std::string::npos,
                         str_cat(key, " cannot be read, and the command reported: ", reported_));
-                require(setting_or("SANDSTORE_TEST_STRICT", 0) == 0, str_cat("gap at ", key, " ", reported_));
+                require(!is_in_current_replica_.contains(key), str_cat(key, " is given up: ", reported_));
                 continue;
             }
             bool is_current = !value->empty() && may_follow(std::stoull(*value), newest);
@@ -315,24 +325,25 @@ class Disaster {
     RandomStream dice_;
     TableSite site_;
     std::vector<Write> writes_;
+    uint64_t writes_max_ = 0;
     std::string leader_;  // The survivor whose root log is recovered.
     std::set<std::string> survivors_;
     std::map<std::string, uint64_t> newest_on_survivors_;  // By key: the number of the write.
-    std::string reported_;                                 // The problems that the last run has printed.
+    // Keys that a survivor of the last moment had in a range of the last moment. Other keys may be reported as lost,
+    // because an outdated replica gives way to a newer one that no longer has them.
+    std::set<std::string> is_in_current_replica_;
+    std::string reported_;  // The problems that the last run has printed.
 };
 
 TEST(ForcedRecovery, keeps_the_newest_surviving_rows_wherever_it_is_interrupted) {
     const uint64_t first = setting_or("SANDSTORE_TEST_RECOVERY_FROM", 1);
-    std::map<std::string, int> counts;
+    std::set<std::string> kinds;
     for (uint64_t seed = first; seed < first + setting_or("SANDSTORE_TEST_RECOVERY_SEEDS", 8); ++seed) {
         std::set<std::string> changes;
         EXPECT_EQ(failure_of([&] { changes = Disaster(seed).run(); }), "") << "seed " << seed;
-        for (const std::string& change : changes) {
-            ++counts[change.substr(0, change.find(' '))];
-            if (change.find("gone") != std::string::npos) ++counts["gone"];
-        }
+        for (const std::string& change : changes) kinds.insert(change.substr(0, change.find(' ')));
     }
-    for (const auto& [kind, count] : counts) std::printf("%s: %d\n", kind.c_str(), count);
+    if (first == 1) EXPECT_EQ(kinds, (std::set<std::string>{"adopt", "recover", "release"}));
 }
 
 TEST(ForcedRecovery, detects_an_identity_that_is_written_too_early) {

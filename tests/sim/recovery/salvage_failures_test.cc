@@ -46,18 +46,17 @@ class DamagedNode {
         }
     }
 
-    // Tries every `stride`-th operation.
-    void fail_each_operation(uint64_t stride) {
+    void fail_each_operation() {
         FailingDisk undisturbed(files_, 1);
         std::set<std::string> losses;
         require(salvage(undisturbed, false, &losses).empty() && undisturbed.files() == files_, "the dry run differs");
         require(!losses.empty(), "nothing is damaged");
         const std::string problem = salvage(undisturbed, true, &losses);
         require(problem.empty(), problem);
-        const uint64_t expected = state_hash(undisturbed);
+        const uint64_t expected = state_hash(undisturbed, "");
         std::erase_if(losses, [](const std::string& loss) { return loss.find(": damaged (") != std::string::npos; });
         for (const auto failure : {FailingDisk::Failure::kPowerCut, FailingDisk::Failure::kError}) {
-            for (uint64_t operation = 0;; operation += stride) {
+            for (uint64_t operation = 0;; ++operation) {
                 const std::string when = str_cat(" after failure ", static_cast<int>(failure), " at ", operation);
                 FailingDisk disk(files_, operation);
                 disk.fail_at(operation, failure);
@@ -67,7 +66,7 @@ class DamagedNode {
                 disk.reboot();
                 const std::string again = has_succeeded ? "" : salvage(disk, true, &named);
                 require(again.empty(), "the repetition fails" + when + ": " + again);
-                require(state_hash(disk) == expected, "the state differs" + when);
+                require(state_hash(disk, when) == expected, "the state differs" + when);
                 require(std::ranges::includes(named, losses), "a loss was never named" + when);
                 if (operation == 0 || !has_succeeded) last_ = disk.files();
             }
@@ -111,11 +110,11 @@ class DamagedNode {
         return problem;
     }
 
-    uint64_t state_hash(FailingDisk& disk) const {
+    uint64_t state_hash(FailingDisk& disk, const std::string& when) const {
         OfflineDirectory directory;
         require(disk.open(&directory).empty(), "the identity is damaged");
         OfflineReplica replica(directory, group_);
-        require(replica.find_damage(false).empty(), "damage is left");
+        require(replica.find_damage(false).empty(), "damage is left" + when);
         DamagedPages pages = replica.pages();
         pb::StartStateMachine settings;
         set_replicated_settings(&settings);
@@ -145,7 +144,7 @@ class DamagedNode {
 
 void salvage_under_failures(bool is_of_table, Damage damage) {
     for (uint64_t seed = 1; seed <= setting_or("SANDSTORE_TEST_SALVAGE_SEEDS", 1); ++seed)
-        DamagedNode(seed, is_of_table, damage).fail_each_operation(1);
+        DamagedNode(seed, is_of_table, damage).fail_each_operation();
 }
 
 TEST(SalvageFailures, of_a_table_lose_only_what_is_named) {
@@ -161,8 +160,9 @@ TEST(SalvageFailures, of_a_database_without_its_manifest_lose_nothing) {
 }
 
 TEST(SalvageFailures, detect_a_snapshot_that_is_replaced_too_early) {
-    EXPECT_NE(failure_with_bug("salvage-replaces-before-copy", [] { salvage_under_failures(true, Damage::kFlippedBit); }),
-              "");
+    EXPECT_NE(
+        failure_with_bug("salvage-replaces-before-copy", [] { salvage_under_failures(true, Damage::kFlippedBit); }),
+        "");
 }
 
 TEST(SalvageFailures, detect_losses_that_are_named_too_late) {

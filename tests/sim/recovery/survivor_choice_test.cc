@@ -123,7 +123,8 @@ void recover_beside_a_deposed_leader() {
     site.await("five replicas", [&] {
         site.refresh_ranges(kSecond);
         const auto& replicas = site.ranges().front().replicas();
-        return replicas.size() == 5 && std::ranges::count(replicas, pb::GroupReplica::STAYS, &pb::GroupReplica::phase) == 5;
+        return replicas.size() == 5 &&
+               std::ranges::count(replicas, pb::GroupReplica::STAYS, &pb::GroupReplica::phase) == 5;
     });
     const pb::Group group = site.ranges().front();
     std::string deposed;
@@ -136,7 +137,8 @@ void recover_beside_a_deposed_leader() {
     for (int i = 0; i < 20; ++i) {
         pb::Mutation mutation;
         mutation.mutable_change_rows()->add_changes()->mutable_put()->set_key(str_cat("unacknowledged-", i));
-        cluster.ask_group(TableSite::kClient, group.id(), message_of(std::move(mutation)), kSecond / 20, [](Message) {});
+        cluster.ask_group(TableSite::kClient, group.id(), message_of(std::move(mutation)), kSecond / 20,
+                          [](Message) {});
     }
     cluster.runtime().run_for(kSecond / 10);
     cluster.kill(deposed);
