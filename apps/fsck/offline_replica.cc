@@ -1,7 +1,9 @@
 #include "apps/fsck/offline_replica.h"
 
+#include <algorithm>
 #include <filesystem>
 #include <thread>
+#include <utility>
 
 #include "actors/groups/group_marks.h"
 #include "actors/log/snapshot_format.h"
@@ -13,6 +15,18 @@ namespace {
 
 std::string snapshot_folder(uint32_t group) {
     return std::filesystem::path(page_database_folder(group, 0)).parent_path();
+}
+
+// An unreadable block counts as damaged, and salvage gives its rows up. One failed read is too little proof of that.
+ExecuteOnDisk with_second_read(const OfflineDirectory::Disk& disk) {
+    return [disk](const pb::DiskRequest& request, const Payload& in, Payload* out) {
+        if (!std::ranges::all_of(request.operations(), &pb::DiskOperation::has_read)) return disk(request, in, out);
+        Payload bytes;
+        pb::DiskReply reply = disk(request, in, &bytes);
+        if (reply.error() != 0) return disk(request, in, out);
+        if (out != nullptr) out->append(std::move(bytes));
+        return reply;
+    };
 }
 
 }  // namespace
@@ -50,7 +64,7 @@ std::string thrown_by(const std::function<void()>& work) {
 }
 
 OfflineReplica::OfflineReplica(OfflineDirectory& directory, uint32_t group)
-    : directory_(directory), disk_(directory.disk()) {
+    : directory_(directory), disk_(with_second_read(directory.disk())) {
     read_marker(group);
     reload();
 }

@@ -113,7 +113,10 @@ def splits_and_merges(cluster: FaultyCluster, load: ObjectLoad) -> None:
         is_rising, before = event == "Splitting a", count(event)
         for number in itertools.count():
             assert number < 20, f"no node has logged {event}"
+            goal = min(max(len(load.tide) + (1 if is_rising else -1) * TIDE_OBJECTS // 3, 0), TIDE_OBJECTS)
             cluster.suffer(next(faults))
+            wait_until(f"the bucket has {goal} objects", lambda goal=goal, is_rising=is_rising: (
+                len(load.tide) >= goal if is_rising else len(load.tide) <= goal), HEALING_S)
             if number > 0 and count(event) > before:
                 break
     cluster.suffer(next(faults))

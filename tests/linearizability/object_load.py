@@ -101,7 +101,8 @@ class ObjectLoad:
         self.stopping = threading.Event()
         self.threads: list[threading.Thread] = []
         self.failures: list[Exception] = []
-        self.tide_keys: set[str] = set()
+        self.tide: list[str] = []  # The keys between the hot ones that may exist.
+        self.tide_keys: set[str] = set()  # All that have been written.
 
     def start(self) -> "ObjectLoad":
         S3(self.ports[0]).put(BUCKET)
@@ -128,7 +129,7 @@ class ObjectLoad:
     def add_tide(self, is_rising: Callable[[], bool]) -> None:
         """Adds objects between the hot keys while is_rising(), and deletes them otherwise."""
         clients = itertools.cycle([ObjectClient(port, self.history) for port in self.ports])
-        numbers, present = itertools.count(), list[str]()
+        numbers, present = itertools.count(), self.tide
 
         def step() -> bool:
             if is_rising() and len(present) < TIDE_OBJECTS:

@@ -67,7 +67,8 @@ class FailingDisk {
 
     void fail_at(uint64_t operation, Failure failure);  // Counts from 0, and from now.
     bool has_failed() const { return has_failed_; }
-    void reboot();  // Loses what is not synced. Nothing fails afterwards.
+    uint64_t operations() const { return disk_.operations(); }  // So far.
+    void reboot();                                              // Loses what is not synced. Nothing fails afterwards.
 
     // Opens the directory as a command does, and returns "" or the problem. This object must outlive `directory`.
     std::string open(OfflineDirectory* directory);

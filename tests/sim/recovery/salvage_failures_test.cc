@@ -22,6 +22,8 @@
 namespace sandstore {
 namespace {
 
+constexpr const char* kSeedsVariable = "SANDSTORE_TEST_SALVAGE_SEEDS";
+
 enum class Damage { kFlippedBit, kLostManifest };
 
 class DamagedNode {
@@ -51,24 +53,28 @@ class DamagedNode {
         std::set<std::string> losses;
         require(salvage(undisturbed, false, &losses).empty() && undisturbed.files() == files_, "the dry run differs");
         require(!losses.empty(), "nothing is damaged");
+        const uint64_t operations_before = undisturbed.operations();
         const std::string problem = salvage(undisturbed, true, &losses);
+        const uint64_t operations = undisturbed.operations() - operations_before;
         require(problem.empty(), problem);
         const uint64_t expected = state_hash(undisturbed, "");
         std::erase_if(losses, [](const std::string& loss) { return loss.find(": damaged (") != std::string::npos; });
         for (const auto failure : {FailingDisk::Failure::kPowerCut, FailingDisk::Failure::kError}) {
-            for (uint64_t operation = 0;; ++operation) {
+            for (uint64_t operation = operations; operation-- > 0;) {
+                // The last ones replace and delete. Of the others, which mostly read, the ordinary run takes a sample.
+                if (operation + 16 < operations && operation % 32 != 0 && setting_or(kSeedsVariable, 0) == 0) continue;
                 const std::string when = str_cat(" after failure ", static_cast<int>(failure), " at ", operation);
                 FailingDisk disk(files_, operation);
                 disk.fail_at(operation, failure);
                 std::set<std::string> named;
                 const bool has_succeeded = salvage(disk, true, &named).empty();
-                if (!disk.has_failed()) break;
+                if (!disk.has_failed()) continue;
                 disk.reboot();
                 const std::string again = has_succeeded ? "" : salvage(disk, true, &named);
                 require(again.empty(), "the repetition fails" + when + ": " + again);
                 require(state_hash(disk, when) == expected, "the state differs" + when);
                 require(std::ranges::includes(named, losses), "a loss was never named" + when);
-                if (operation == 0 || !has_succeeded) last_ = disk.files();
+                if (!has_succeeded) last_ = disk.files();
             }
         }
         check_node(losses);
@@ -143,7 +149,7 @@ class DamagedNode {
 };
 
 void salvage_under_failures(bool is_of_table, Damage damage) {
-    for (uint64_t seed = 1; seed <= setting_or("SANDSTORE_TEST_SALVAGE_SEEDS", 1); ++seed)
+    for (uint64_t seed = 1; seed <= setting_or(kSeedsVariable, 1); ++seed)
         DamagedNode(seed, is_of_table, damage).fail_each_operation();
 }
 
