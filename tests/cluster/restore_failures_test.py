@@ -66,11 +66,11 @@ class RestoreFailures(S3Test):
         source = Cluster(size=1)
         cls.addClassCleanup(source.close)
         start_with_s3(source)
-        source.fs("mkdir", "/home", "/home/ann", "/home/ann/empty")
-        source.put("/home/ann/small", b"inline")
-        source.put("/home/ann/large", os.urandom(100_000))
-        source.fs("chmod", "750", "/home/ann")
-        source.fs("chown", "1000:1000", "/home/ann")
+        source.fs("mkdir", "/users", "/users/ann", "/users/ann/empty")
+        source.put("/users/ann/small", b"inline")
+        source.put("/users/ann/large", os.urandom(100_000))
+        source.fs("chmod", "750", "/users/ann")
+        source.fs("chown", "1000:1000", "/users/ann")
         for table in "jobs", "locks":
             command(source, "kv", "put", f"--table={table}", "key", "backed up")
         s3 = S3(source.nodes[0].s3_port)
@@ -149,7 +149,10 @@ class RestoreFailures(S3Test):
                     status, second = self.restore(cluster, proxy, arguments)
                 story = f"at step {step}:\n{first}\nand repeated:\n{second}"
                 # After its last marker is gone, a restore cannot tell its own data from that of other clients.
-                self.assertTrue(status == 0 or (status == 1 and "run `sandstore cluster dismiss" in second), story)
+                # It then refuses, and must say how to end the warning if health still shows one.
+                self.assertIn(status, (0, 1), story)
+                if status == 1 and "run `sandstore cluster dismiss" not in second:
+                    self.assertNotIn(b"the restore of backup", command(cluster, "status", "--json"), story)
                 found = contents_of(cluster)
                 differences = [name for name in expected.keys() | found.keys() if expected.get(name) != found.get(name)]
                 self.assertEqual(differences, [], story)
@@ -168,11 +171,11 @@ class RestoreFailures(S3Test):
 
     def test_one_file_returns_below_its_parents(self) -> None:
         self.fail_each_step(self.directory_after(self.add_own_data), InterruptingProxy.hold_from, self.backup,
-                            "--path=/home/ann/small")
+                            "--path=/users/ann/small")
 
     @long_running
     def test_one_directory(self) -> None:
-        self.kill_and_fail(self.add_own_data, self.backup, "--path=/home/ann")
+        self.kill_and_fail(self.add_own_data, self.backup, "--path=/users/ann")
 
     @long_running
     def test_a_table_under_another_name(self) -> None:

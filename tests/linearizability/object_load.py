@@ -134,9 +134,10 @@ class ObjectLoad:
         def step() -> bool:
             if is_rising() and len(present) < TIDE_OBJECTS:
                 number = next(numbers)
-                present.append(f"{HOT_KEYS[number % len(HOT_KEYS)]}/{number}")
-                self.tide_keys.add(present[-1])
-                next(clients).write(present[-1], present[-1].encode())
+                key = f"{HOT_KEYS[number % len(HOT_KEYS)]}/{number}"
+                next(clients).write(key, key.encode())
+                present.append(key)
+                self.tide_keys.add(key)
             elif not is_rising() and present and next(clients).write(present[-1], None):
                 present.pop()
             return True

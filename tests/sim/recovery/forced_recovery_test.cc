@@ -343,7 +343,7 @@ TEST(ForcedRecovery, keeps_the_newest_surviving_rows_wherever_it_is_interrupted)
         EXPECT_EQ(failure_of([&] { changes = Disaster(seed).run(); }), "") << "seed " << seed;
         for (const std::string& change : changes) kinds.insert(change.substr(0, change.find(' ')));
     }
-    if (first == 1) EXPECT_EQ(kinds, (std::set<std::string>{"adopt", "recover", "release"}));
+    EXPECT_TRUE(first != 1 || kinds == (std::set<std::string>{"adopt", "recover", "release"})) << "too few disasters";
 }
 
 TEST(ForcedRecovery, detects_an_identity_that_is_written_too_early) {

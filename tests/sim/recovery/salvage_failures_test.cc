@@ -58,7 +58,9 @@ class DamagedNode {
         const uint64_t operations = undisturbed.operations() - operations_before;
         require(problem.empty(), problem);
         const uint64_t expected = state_hash(undisturbed, "");
-        std::erase_if(losses, [](const std::string& loss) { return loss.find(": damaged (") != std::string::npos; });
+        // The lines about the replica as a whole name no loss.
+        const std::string whole = group_ == 0 ? "file metadata: " : "Raft group ";
+        std::erase_if(losses, [&whole](const std::string& loss) { return loss.starts_with(whole); });
         for (const auto failure : {FailingDisk::Failure::kPowerCut, FailingDisk::Failure::kError}) {
             for (uint64_t operation = operations; operation-- > 0;) {
                 // The last ones replace and delete. Of the others, which mostly read, the ordinary run takes a sample.
