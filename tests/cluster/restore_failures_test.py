@@ -1,7 +1,7 @@
 """`backup restore` is killed before each of its changes, or has one of its calls fail, and is then repeated.
 
-Each time the cluster must end as after an undisturbed restore, which has kept all that was there before. The ordinary
-run kills the restores of a path and of a table. `make test-long` also fails their calls, and adds the other kinds."""
+Each time the cluster must end as after an undisturbed restore, which has kept all that was there before. Every step
+needs a node of its own, so only `make test-long` runs these cases."""
 import contextlib
 import io
 import itertools
@@ -169,6 +169,7 @@ class RestoreFailures(S3Test):
             with self.subTest(fault.__name__):
                 self.fail_each_step(directory, fault, *arguments)
 
+    @long_running
     def test_one_file_returns_below_its_parents(self) -> None:
         self.fail_each_step(self.directory_after(self.add_own_data), InterruptingProxy.hold_from, self.backup,
                             "--path=/users/ann/small")
