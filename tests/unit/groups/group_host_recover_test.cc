@@ -180,7 +180,7 @@ TEST_F(SetAsideTest, a_replica_that_the_log_knows_resumes_and_never_founds_its_g
     start_with(group(3, 20, {"node-1"}));
     EXPECT_EQ(disk(), "remove groups/3-20@old");
     tell_and_confirm(20, {group(3, 20, {"node-1"})});
-    EXPECT_EQ(kit_.take(Body::kStartRaft)->start_raft().bootstrap_voters_size(), 0);
+    EXPECT_TRUE(kit_.take(Body::kStartRaft)->start_raft().join());
 }
 
 }  // namespace
