@@ -31,7 +31,7 @@ class ProcessInGroup(Process):
     def start(self) -> Any:
         with open(self.log_path, "ab") as log:
             self.child = subprocess.Popen(self.command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=self.env,
-                                          group=self.group_id, preexec_fn=prepare_child)  # noqa: PLW1509 (as harness.spawn)
+                                          group=self.group_id, preexec_fn=prepare_child)  # noqa: PLW1509
         return self
 
 
