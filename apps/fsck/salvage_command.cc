@@ -10,6 +10,7 @@
 #include "apps/fsck/offline_replica.h"
 #include "apps/fsck/page_check.h"
 #include "apps/fsck/replica_salvage.h"
+#include "apps/node/node_user.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
 
@@ -50,8 +51,10 @@ int salvage_command(int argc, char** argv) {
     if (parsed.exit_code) return finish(parsed);
     apply_variable_aliases(salvage_spec());
     OfflineDirectory directory;
-    if (const std::string problem = directory.open(FLAGS_data_dir); !problem.empty()) {
-        std::fprintf(stderr, "sandstore salvage: %s\n", problem.c_str());
+    const std::string refusal = directory.open(FLAGS_data_dir);
+    if (refusal.empty() && FLAGS_force_salvage) act_as_node_user(FLAGS_data_dir);
+    if (!refusal.empty()) {
+        std::fprintf(stderr, "sandstore salvage: %s\n", refusal.c_str());
         return 1;
     }
     const SalvageOptions options = {FLAGS_force_salvage, print_loss, flush_losses};
