@@ -1,7 +1,9 @@
 #include "apps/fsck/offline_replica.h"
 
+#include <algorithm>
 #include <filesystem>
 #include <thread>
+#include <utility>
 
 #include "actors/groups/group_marks.h"
 #include "actors/log/snapshot_format.h"
@@ -13,6 +15,18 @@ namespace {
 
 std::string snapshot_folder(uint32_t group) {
     return std::filesystem::path(page_database_folder(group, 0)).parent_path();
+}
+
+// An unreadable block counts as damaged, and salvage gives its rows up. One failed read is too little proof of that.
+ExecuteOnDisk with_second_read(const OfflineDirectory::Disk& disk) {
+    return [disk](const pb::DiskRequest& request, const Payload& in, Payload* out) {
+        if (!std::ranges::all_of(request.operations(), &pb::DiskOperation::has_read)) return disk(request, in, out);
+        Payload bytes;
+        pb::DiskReply reply = disk(request, in, &bytes);
+        if (reply.error() != 0) return disk(request, in, out);
+        if (out != nullptr) out->append(std::move(bytes));
+        return reply;
+    };
 }
 
 }  // namespace
@@ -50,7 +64,7 @@ std::string thrown_by(const std::function<void()>& work) {
 }
 
 OfflineReplica::OfflineReplica(OfflineDirectory& directory, uint32_t group)
-    : directory_(directory), disk_(std::bind_front(&DiskFiles::execute, &directory.files())) {
+    : directory_(directory), disk_(with_second_read(directory.disk())) {
     read_marker(group);
     reload();
 }
@@ -80,7 +94,8 @@ pb::DiskReply OfflineReplica::execute(const DiskCall& call, Payload* out) const 
 
 void OfflineReplica::reload() {
     std::vector<pb::SnapshotMeta> found;
-    if (std::string problem = directory_.read_snapshots(snapshot_folder(group_.id()), &found); !problem.empty())
+    if (std::string problem = directory_.read_snapshots(snapshot_folder(group_.id()), &found, &has_damaged_snapshot_);
+        !problem.empty())
         throw PageFailure{pb::STATUS_UNAVAILABLE, std::move(problem)};
     if (found.empty()) found.emplace_back();
     snapshots_ = std::move(found);
@@ -92,7 +107,7 @@ bool OfflineReplica::is_only_replica() const {
     return members.voters_size() < 2 && members.learners().empty() && members.old_voters().empty();
 }
 
-std::string OfflineReplica::find_damage() {
+std::string OfflineReplica::find_damage(bool node_may_run) {
     constexpr uint64_t kStepBytes = uint64_t{1} << 20;
     constexpr int kFailuresMax = 5;  // A running node deletes the files that it has compacted.
     constexpr std::chrono::milliseconds kPause(50);
@@ -111,7 +126,7 @@ std::string OfflineReplica::find_damage() {
         } catch (const PageFailure& failure) {
             if (++failures == kFailuresMax && failure.code != pb::STATUS_CORRUPTED) throw;
             if (failures == kFailuresMax) return failure.why;
-            std::this_thread::sleep_for(kPause);
+            if (node_may_run) std::this_thread::sleep_for(kPause);
             reload();
         }
     }

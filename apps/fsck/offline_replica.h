@@ -22,9 +22,11 @@ class OfflineReplica {
     const pb::Group& group() const { return group_; }
     const pb::SnapshotMeta& snapshot() const { return snapshots_.front(); }  // The newest one.
     bool is_only_replica() const;
+    bool has_damaged_snapshot() const { return has_damaged_snapshot_; }  // Or an unreadable one, which may be newer.
 
-    // Reads every page of the newest checkpoint, and describes the first damage. The node may be running.
-    std::string find_damage();
+    // Reads every page of the newest checkpoint, and describes the first damage. If the node may be running, it
+    // waits between its attempts for the node to finish a compaction.
+    std::string find_damage(bool node_may_run = true);
     std::string read(uint64_t page);  // What is left of it.
     DamagedPages pages() {
         return {snapshot().checkpoint(), [this](uint64_t page) { return read(page); }};
@@ -44,6 +46,7 @@ class OfflineReplica {
     const ExecuteOnDisk disk_;
     pb::Group group_;
     std::vector<pb::SnapshotMeta> snapshots_;  // Never empty.
+    bool has_damaged_snapshot_ = false;
     std::unique_ptr<PageDatabase> database_;
 };
 
