@@ -172,6 +172,12 @@ sandstore_unity(sim_replication_test planted_feed_jobs ${planted_sources})
 target_sources(sim_replication_test PRIVATE ${planted_sources} ${hot_objects})
 target_compile_definitions(sim_replication_test PRIVATE SANDSTORE_PLANTED_FAULTS)
 
+# Two-way replication between two simulated clusters with real gateways.
+sandstore_test(sim_two_way_test sim/replication/two_way sim LINK sandstore_planted sandstore_services_s3)
+sandstore_unity(sim_two_way_test planted_feed_jobs ${planted_sources})
+target_sources(sim_two_way_test PRIVATE ${planted_sources})
+target_compile_definitions(sim_two_way_test PRIVATE SANDSTORE_PLANTED_FAULTS)
+
 # A virtual week, in which no table may grow.
 sandstore_test(sim_week_test sim/week sim LINK sandstore_sim sandstore_services_search sandstore_services_etcd)
 
@@ -460,6 +466,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
         sandstore_process_test(s3_replication s3/replication_test.py)
         sandstore_process_test(s3_replication_hosts s3/replication_hosts_test.py)
         sandstore_process_test(s3_replication_versions s3/replication_versions_test.py)
+        sandstore_process_test(s3_two_way s3/two_way_test.py)
         sandstore_process_test(s3_switch s3/switch_test.py)
         sandstore_process_test(s3_rewind s3/rewind_test.py)
         sandstore_process_test(s3_offsite s3/offsite_test.py)

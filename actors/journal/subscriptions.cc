@@ -133,6 +133,12 @@ void append(JournalStore* store, std::string_view name, const pb::JournalRecord&
         brief.set_time_us(record.time_us());
         *brief.mutable_unknown_names() = record.unknown_names();
     }
+    if (subscription.keys_only() && record.has_is_arrival()) {  // A two-way rule sends each version.
+        brief.set_is_arrival(record.is_arrival());
+        brief.set_version(record.version());
+        brief.set_size(record.size());
+        *brief.mutable_conflicts() = record.conflicts();
+    }
     // A shortage stops the growth.
     uint64_t bytes_max = subscription.bytes_max();
     if (store->is_full) bytes_max = std::min(bytes_max, std::max(kShrunkBytes, subscription.bytes()));

@@ -1,9 +1,11 @@
 // One step of one key. Each looks at all that could refuse it first, and then changes rows.
 #include <algorithm>
 
+#include "actors/objects/ancestry.h"
 #include "actors/objects/lineage.h"
 #include "actors/objects/object_quota.h"
 #include "actors/objects/object_rows.h"
+#include "actors/objects/paired_key.h"
 #include "actors/objects/part_index.h"
 #include "actors/objects/stored_blob.h"
 #include "actors/table/row_tag.h"
@@ -33,6 +35,20 @@ bool is_valid_import(const Request& request, const Occasion& when) {
            version.id().empty() == (version.number() == 0) && request.put().version() == 0;
 }
 
+bool is_paired(const Request& request, const Occasion& when) {
+    return request.has_pair() && when.level >= feature::kPairedBuckets &&
+           (request.has_put() || request.has_remove() || request.has_amend() || request.has_name_version());
+}
+
+bool is_valid_pair_step(const Request& request) {
+    const pb::PairStep& pair = request.pair();
+    if (pair.site() == 0 || pair.first_site() == 0 || request.has_import()) return false;
+    if (!pair.has_arrival()) return true;
+    const bool appends = request.has_put() || (request.has_remove() && request.remove().version() == kCurrentVersion);
+    return is_valid_arrival(pair.arrival()) && request.versioning() == pb::VERSIONING_ENABLED &&
+           !request.has_if_match() && (appends || (request.amend().has_tags() && pair.arrival().version().has_tags()));
+}
+
 Outcome check(const Request& request, const Occasion& when) {
     if (request.key().empty() || request.key().size() > kObjectKeyBytesMax) {
         return {pb::STATUS_EINVAL, "an object key must be 1 to 1024 bytes long"};
@@ -45,6 +61,7 @@ Outcome check(const Request& request, const Occasion& when) {
         request.put().has_unregistered() && (when.level < kBlobBlocksLevel || object.parts_size() != 1 ||
                                              object.parts(0).blob() != request.put().unregistered().blob());
     const bool is_wrong = is_other_blob || (request.has_import() && !is_valid_import(request, when)) ||
+                          (is_paired(request, when) && !is_valid_pair_step(request)) ||
                           request.step_case() == Request::STEP_NOT_SET ||
                           (request.has_put_part() && (part == 0 || part > kPartsMax)) ||
                           (request.has_reserve() && request.reserve().size() != kBlobIdBytes) ||
@@ -62,13 +79,21 @@ class Step {
             result_->set_epoch(rows_->merging().epoch);
             return pb::REFUSAL_SEALED;
         }
+        if (is_paired(request_, when_)) paired_.emplace(request_.pair(), key_, when_.time_us);
+        const pb::ObjectRefusal refusal = change();
+        if (paired_ && refusal == pb::REFUSAL_NONE && !request_.has_name_version()) write_history(paired_->row());
+        return refusal;
+    }
+
+ private:
+    pb::ObjectRefusal change() {
         switch (request_.step_case()) {
             case Request::kPut:
                 return put(request_.put());
             case Request::kRemove:
                 return remove(request_.remove());
             case Request::kAmend:
-                return amend(request_.amend());
+                return is_arrival() ? take_arriving_tags(*paired_) : amend(request_.amend());
             case Request::kBeginUpload:
                 return begin_upload(request_.begin_upload());
             case Request::kPutPart:
@@ -83,7 +108,6 @@ class Step {
         }
     }
 
- private:
     // --- Versions
 
     pb::ObjectRefusal put(const Request::Put& put) {
@@ -96,8 +120,9 @@ class Step {
         if (exists && (put.if_absent() || !matches(current->object))) return pb::REFUSAL_PRECONDITION;
         if (!is_import_in_order()) return pb::REFUSAL_PRECONDITION;
         if (would_replace_locked()) return pb::REFUSAL_LOCKED;
+        if (const pb::ObjectRefusal refusal = check_arrival(false)) return refusal;
         if (when_.inline_full && object.data().size() > kAlwaysInlineBytes) return pb::REFUSAL_INLINE_FULL;
-        const uint64_t named = when_.level >= kBucketQuotaLevel ? put.version() : 0;
+        const uint64_t named = when_.level >= kBucketQuotaLevel && !is_arrival() ? put.version() : 0;
         if (named != 0 && !is_still_newest(named, current)) return pb::REFUSAL_OVERTAKEN;
         if (object.upload() != 0) {
             if (const pb::ObjectRefusal refusal = end_upload(object.upload(), object)) return refusal;
@@ -107,7 +132,7 @@ class Step {
             return pb::REFUSAL_NOT_RESERVED;
         }
         add(std::move(object), named);
-        if (exists && when_.level >= feature::kOverwriteCounts) result_->set_overwrote(true);
+        if (exists && when_.level >= feature::kOverwriteCounts) result_->set_overwrote(!result_->keeps_current());
         return pb::REFUSAL_NONE;
     }
 
@@ -126,6 +151,7 @@ class Step {
     }
 
     bool is_still_newest(uint64_t named, const std::optional<Found>& current) const {
+        if (paired_ && named <= paired_->last_sequence()) return false;
         return request_.versioning() == pb::VERSIONING_ENABLED &&
                named > (current ? current->object.sequence() : kNullVersion);
     }
@@ -145,6 +171,7 @@ class Step {
         if (wanted.version() == kCurrentVersion && (keeps || request_.has_import())) {
             if (!is_import_in_order()) return pb::REFUSAL_PRECONDITION;
             if (would_replace_locked()) return pb::REFUSAL_LOCKED;
+            if (const pb::ObjectRefusal refusal = check_arrival(true)) return refusal;
             pb::ObjectVersion marker;
             marker.set_marker(true);
             add(std::move(marker));
@@ -185,6 +212,7 @@ class Step {
             *object.mutable_retention() = wanted.retention();
         }
         if (wanted.has_tags()) *object.mutable_tags() = wanted.tags().tags();
+        if (wanted.has_tags() && paired_) paired_->note_new_tags(&object);
         if (wanted.has_legal_hold()) object.set_legal_hold(wanted.legal_hold());
         if (wanted.has_acl()) object.set_acl(wanted.acl());
         write_version(found->row, *found);
@@ -228,12 +256,14 @@ class Step {
 
     uint64_t sequence_after(const std::optional<Found>& current) const {
         uint64_t sequence = std::max(next_sequence(), current ? current->object.sequence() + 1 : 0);
+        if (paired_) sequence = planted("sequence-by-clock") ? when_.time_us : std::max(sequence, paired_->next_sequence());
         // A version from another Sandstore cluster has an id of the same kind.
         while (current && names_version() && key_.find(sequence)) ++sequence;
         return sequence;
     }
 
     void add(pb::ObjectVersion object, uint64_t named = 0) {
+        if (is_arrival()) return add_arrival(*paired_, std::move(object));
         std::optional<Found> current = key_.find(kCurrentVersion);
         object.set_sequence(named != 0 ? named : sequence_after(current));
         object.set_named(names_version());
@@ -244,6 +274,7 @@ class Step {
             set_lineage(request_.origin(), current ? &current->object : nullptr, &object);
         const std::optional<Found> null = replaced();
         if (null) destroy(*null);
+        if (paired_) paired_->note_write(&object);
         if (current && !(null && null->row == home_)) demote(std::move(*current), object.modified_us());
         describe_in_result(object);
         result_->set_modified_us(object.modified_us());
@@ -263,11 +294,15 @@ class Step {
     }
 
     void promote() {
-        std::optional<Found> newest = key_.newest_noncurrent();
-        if (!newest) return;
-        take_out(*newest);
-        newest->object.clear_replaced_us();
-        write_version(home_, *newest);
+        std::optional<Found> next = paired_ ? paired_->choose_successor() : key_.newest_noncurrent();
+        if (next) make_current(std::move(*next));
+    }
+
+    void make_current(Found noncurrent) {
+        take_out(noncurrent);
+        noncurrent.object.clear_replaced_us();
+        if (noncurrent.object.paired().has_lost()) noncurrent.object.mutable_paired()->clear_has_lost();
+        write_version(home_, noncurrent);
     }
 
     void take_out(const Found& found) {
@@ -290,12 +325,50 @@ class Step {
 
     void destroy(Found found) {
         SANDSTORE_CHECK(!is_locked(found.object), "deleting a locked version of ", request_.key());
+        if (paired_) paired_->note_removal(found.object);
         found.add_all_parts();
         take_out(found);
         if (tags_rows() && PartIndex::is_needed_for(found.object))
             PartIndex(home_, found.object.sequence()).remove(when_.index, rows_);
         if (planted("replaced-blobs-forgotten")) return;
         for (const pb::ObjectPart& part : found.object.parts()) set_loose(part.blob(), false);
+    }
+
+    // --- Writes from the other site of a paired bucket
+
+    bool is_arrival() const { return paired_ && request_.pair().has_arrival(); }
+    pb::ObjectRefusal check_arrival(bool is_marker) const {
+        return is_arrival() ? paired_->check_arrival(is_marker) : pb::REFUSAL_NONE;
+    }
+
+    // It destroys nothing: whichever version is not current stays.
+    void add_arrival(PairedKey& paired, pb::ObjectVersion object) {
+        PairedKey::Outcome outcome = paired.take_arrival(std::move(object), result_);
+        for (const Found& loser : outcome.new_losers) write_version(loser.row, loser);
+        describe_in_result(outcome.arrived);
+        result_->set_modified_us(outcome.arrived.modified_us());
+        result_->set_keeps_current(outcome.winner && outcome.winner->row == home_);
+        std::optional<Found> current = key_.find(kCurrentVersion);
+        set_lineage({}, current ? &current->object : nullptr, &outcome.arrived);
+        if (current && !result_->keeps_current()) demote(std::move(*current), when_.time_us);
+        if (!outcome.winner) return write_version(home_, {"", std::move(outcome.arrived)});
+        if (!planted("loser-dropped")) demote({"", std::move(outcome.arrived)}, when_.time_us);
+        if (!result_->keeps_current()) make_current(std::move(*outcome.winner));
+    }
+
+    pb::ObjectRefusal take_arriving_tags(const PairedKey& paired) {
+        std::optional<Found> found = paired.find_arrival(false);
+        if (!found) return pb::REFUSAL_NO_SUCH_VERSION;
+        if (!paired.take_tags(request_.amend().tags(), &found->object, result_)) return pb::REFUSAL_PRECONDITION;
+        write_version(found->row, *found);
+        describe_in_result(found->object);
+        return pb::REFUSAL_NONE;
+    }
+
+    void write_history(const std::optional<pb::KeyHistory>& history) {
+        const std::string row = row_of(home_, RowKind::kHistory);
+        if (history) return write(row, *history);
+        if (key_.history()) erase(row);
     }
 
     // --- Uploads
@@ -421,12 +494,14 @@ class Step {
     const std::string& home_;
     RowTable* rows_;
     pb::ObjectChanged* result_;
+    std::optional<PairedKey> paired_;
 };
 
 // On a copy, which costs nothing, and takes the place of the rows when no step was refused.
 Outcome take_batch(const Request& request, const Occasion& when, RowTable* rows, pb::ObjectChanged* result) {
     const auto is_step = [&when](const Request& step) {
-        return (step.has_put() || step.has_remove()) && !step.has_import() && check(step, when).ok();
+        return (step.has_put() || step.has_remove()) && !step.has_import() && !step.pair().has_arrival() &&
+               check(step, when).ok();
     };
     if (request.batch().steps_size() > kBatchKeysMax || !std::ranges::all_of(request.batch().steps(), is_step)) {
         return {pb::STATUS_EINVAL, "a batch may contain at most 100 puts and deletes"};

@@ -3,6 +3,7 @@
 //
 //   KEY                        the current version, or a delete marker     pb::ObjectVersion
 //   KEY 0 'b' BLOB             a blob that is part of nothing              pb::LooseBlob
+//   KEY 0 'h'                  the causal history, in a paired bucket      pb::KeyHistory
 //   KEY 0 'i' SEQUENCE ...     the index of a version with many parts      pb::ObjectVersion
 //   KEY 0 'n' [NUMBER]         finds a noncurrent null or imported version pb::ObjectVersion, its sequence alone
 //   KEY 0 'p' UPLOAD NUMBER    a part                                      pb::ObjectPart
@@ -58,6 +59,7 @@ std::string blob_path(std::string_view table, std::string_view blob);
 enum class RowKind : char {
     kCurrent = 0,
     kLoose = 'b',
+    kHistory = 'h',
     kIndex = 'i',
     kNull = 'n',
     kPart = 'p',

@@ -1,5 +1,6 @@
 #include "actors/objects/object_rows.h"
 
+#include "actors/objects/ancestry.h"
 #include "actors/objects/object_quota.h"
 #include "actors/objects/part_index.h"
 
@@ -66,7 +67,12 @@ class Listing {
         const auto named = key.find(list_.behind_null() ? kNullVersion : list_.behind());
         const uint64_t behind = named ? named->object.sequence() : list_.behind();
         const auto current = key.find(kCurrentVersion);
-        if (behind == 0 || !current || current->object.sequence() < behind) return from;
+        if (behind == 0 || !current) return from;
+        // In a paired bucket, the current version can have a lower sequence than those that are listed after it.
+        const auto newest = key.newest_noncurrent();
+        const bool is_out_of_order = newest && newest->object.sequence() > current->object.sequence();
+        if (is_out_of_order && current->object.sequence() == behind) return newest->row;
+        if (!is_out_of_order && current->object.sequence() < behind) return from;
         return row_of(from, RowKind::kVersion, behind - 1);
     }
 
@@ -112,6 +118,10 @@ class Listing {
         if (kind == RowKind::kCurrent) {
             if (is_of_pending()) return seek(std::string(row));
             if (list_.kind() != List::CURRENT && list_.kind() != List::VERSIONS) return at_.next();
+        } else if (list_.with_history() && kind == RowKind::kLoose) {
+            return seek(row_of(home_of(row), RowKind::kHistory));
+        } else if (list_.with_history() && kind == RowKind::kHistory) {
+            return add_history(row);
         } else if (kind != wanted_) {
             const bool is_earlier = static_cast<uint8_t>(kind) < static_cast<uint8_t>(wanted_);
             if (list_.kind() == List::CURRENT) ++skips_;
@@ -158,7 +168,16 @@ class Listing {
         at_.next();
     }
 
+    void add_history(std::string_view row) {
+        pb::ObjectEntry* entry = result_->add_entries();
+        entry->set_key(object_key_of(row));
+        if (!parse(at_.value().unpack().value, entry->mutable_history())) entry->mutable_history()->Clear();
+        answer_bytes_ += entry->ByteSizeLong();
+        at_.next();
+    }
+
     void summarize(pb::ObjectVersion* summary) {
+        if (list_.with_history()) keep_fingerprint(&object_);
         object_.clear_data();
         object_.clear_parts();
         object_.clear_headers();
@@ -249,6 +268,18 @@ std::optional<KeyRows::Found> KeyRows::find(uint64_t version) const {
     found = at(row_of(home_, RowKind::kVersion, alias ? alias->object.sequence() : version));
     if (found && version != version_of(found->object)) return std::nullopt;
     return found;
+}
+
+std::optional<KeyRows::Found> KeyRows::with_sequence(uint64_t sequence) const {
+    std::optional<Found> current = at(home_);
+    if (current && current->object.sequence() == sequence) return current;
+    return at(row_of(home_, RowKind::kVersion, sequence));
+}
+
+std::optional<pb::KeyHistory> KeyRows::history() const {
+    const PackedRow* stored = rows_.rows().find(row_of(home_, RowKind::kHistory));
+    pb::KeyHistory found;
+    return stored != nullptr && parse(stored->unpack().value, &found) ? std::optional(found) : std::nullopt;
 }
 
 std::string KeyRows::alias_row(uint64_t version) const {

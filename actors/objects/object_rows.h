@@ -40,7 +40,9 @@ class KeyRows {
     const std::string& home() const { return home_; }
     Outcome check_place() const;
     std::optional<Found> find(uint64_t version) const;
+    std::optional<Found> with_sequence(uint64_t sequence) const;  // Whatever its id is.
     std::optional<Found> newest_noncurrent() const;
+    std::optional<pb::KeyHistory> history() const;
     // The row with the sequence of a noncurrent version whose id is not its sequence: the null one, or an imported one.
     std::string alias_row(uint64_t version) const;
     std::optional<Found> upload(uint64_t id) const { return at(row_of(home_, RowKind::kUpload, id)); }

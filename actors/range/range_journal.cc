@@ -3,6 +3,7 @@
 #include <map>
 
 #include "actors/objects/object_rows.h"
+#include "runtime/features/replication.h"
 #include "runtime/hex.h"
 #include "runtime/planted.h"
 
@@ -48,6 +49,22 @@ void join_subscriptions(JournalStore* store, const std::map<std::string, pb::Sub
     }
 }
 
+// Consumers order a key's events by their sequencers, so the record of an arrival describes what has become current.
+// One that leaves the current version as it is causes no event.
+void describe_arrival(const pb::ChangeObject& step, const pb::ObjectChanged& result, const RowTable& rows,
+                      pb::JournalRecord* record) {
+    const uint64_t version = step.has_amend() ? result.version() : kCurrentVersion;
+    const std::optional<KeyRows::Found> found = KeyRows(rows, row_of(step.key())).find(version);
+    *record->mutable_conflicts() = result.conflicts();
+    record->clear_headers();
+    if (result.keeps_current() || !found) return record->set_kind(pb::JournalRecord::METADATA_CHANGED);
+    const pb::ObjectVersion& object = found->object;
+    if (!step.has_amend()) record->set_kind(object.marker() ? pb::JournalRecord::MARKER_ADDED : pb::JournalRecord::PUT);
+    describe(object, etag_of(object), record);
+    record->set_version(version_of(object));
+    record->set_imported_id(object.imported().id());
+}
+
 }  // namespace
 
 void record_step(JournalStore* store, const pb::ChangeObject& step, const pb::ObjectChanged& result,
@@ -77,6 +94,8 @@ void record_step(JournalStore* store, const pb::ChangeObject& step, const pb::Ob
     record.set_version(result.version());
     record.set_imported_id(result.imported_id());
     *record.mutable_origin() = step.origin();
+    if (step.has_pair() && when.level >= feature::kPairedBuckets) record.set_is_arrival(step.pair().has_arrival());
+    if (record.is_arrival()) describe_arrival(step, result, rows, &record);
     for (const std::string& name : keys_after(*store, kSubscriptionKeys)) append(store, name, record, when.clock_us);
 }
 

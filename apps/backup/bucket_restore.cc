@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <random>
 
 #include "actors/objects/object_keys.h"
 #include "apps/backup/backup_tools.h"
@@ -117,6 +118,7 @@ ClientStatus rename_bucket(const std::string& name, pb::Bucket* bucket) {
         writer["emitUTF8"] = true;
         text = Json::writeString(writer, policy);
     }
+    if (name != bucket->name() && bucket->has_pairing()) bucket->mutable_pairing()->clear_id();
     bucket->set_name(name);
     return {};
 }
@@ -167,8 +169,13 @@ ClientStatus remove_deleted_bucket(Client& client, const BucketRecord& record) {
 ClientStatus publish_bucket(Client& client, const pb::Bucket& settings, uint64_t version) {
     ClientStatus made = Table(client, kBucketsTable).make();
     if (!made.ok() && made.code != pb::STATUS_EEXIST) return made;
+    pb::Bucket published = settings;
+    if (published.has_pairing()) {  // Its new writes do not follow those that the backup lacks.
+        std::random_device random;
+        published.mutable_pairing()->set_site(std::uniform_int_distribution<uint64_t>(1)(random));
+    }
     const Result<pb::RowsChanged> changed =
-        swap_bucket_row(client, settings.name(), version, settings.SerializeAsString());
+        swap_bucket_row(client, settings.name(), version, published.SerializeAsString());
     if (!changed.ok()) return changed.status();
     if (changed->refused()) {
         return ClientStatus(pb::STATUS_EEXIST, "another client created or changed it during the restore");

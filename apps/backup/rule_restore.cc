@@ -20,7 +20,7 @@ constexpr std::string_view kSavedWebhookRows = "define/webhook/";
 constexpr std::string_view kSavedReplicationRows = "define/replication/";
 constexpr std::string_view kSavedNotificationRows = "notify/";
 constexpr std::string_view kSavedEventRows = "aside/";
-constexpr std::string_view kJobStateRows[] = {"lease/", "delete/", "request/", "verified/"};
+constexpr std::string_view kJobStateRows[] = {"lease/", "conflict/", "delete/", "request/", "verified/"};
 
 std::string rule_field(const Json::Value& rule, const char* name) {
     return rule.isObject() ? json_string(rule, name).value_or("") : "";

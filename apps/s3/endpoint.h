@@ -63,8 +63,10 @@ class Endpoint {
     Reply call(const std::string& bucket, const std::string& key, const Ask& ask);  // this Refused, but for 2xx.
     std::string presigned(const std::string& bucket, const std::string& key, const Ask& ask, uint64_t expires_s) const;
 
- private:
     AwsKeys current_keys() const;
+    const std::string& ca_file() const { return options_.ca_file; }
+
+ private:
     BucketRoute route_of(const std::string& bucket) const;
     Reply attempt(Request request, const Ask& ask, const BucketRoute& route, AwsKeys* keys);
     bool wait_after(const Reply& failure, Retries* retries);

@@ -29,6 +29,8 @@ DEFINE_bool(overwrite_newer, false,
 DEFINE_string(keep_versions, "",
               "enable versioning on the target, and expire old versions after so many days; a new rule has 30d; 0: "
               "leave the target's settings alone");
+DEFINE_bool(two_way, false,
+ "with add: pair a versioned bucket with one in another Sandstore cluster, so that both take writes");
 DEFINE_string(feed_wait, "",
               "with status: compare the sites, and wait up to this long, such as 10m, until all has arrived");
 DEFINE_bool(feed_json, false, "print the list as JSON");
@@ -47,6 +49,7 @@ constexpr std::pair<const char*, const char*> kRuleCounts[] = {
     {"held_deletes",
      "deletes are held as a mass deletion: see `replicate diff`, then run `replicate confirm` or `keep`"},
     {"extra", "extra objects are only at the target: see `replicate diff`"},
+    {"different", "keys differ, because one site has deleted a version for good: see `replicate diff`"},
     {"skipped", "links, special files or invalid names are skipped: see `replicate diff`"}};
 
 Json::Value feed_request(const char* kind, const std::string& action, const Arguments& given) {
@@ -72,6 +75,25 @@ Json::Value call_feeds(Endpoint& endpoint, const Json::Value& request) {
     return *response;
 }
 
+std::string conflict_notes(const Json::Value& rule) {
+    const uint64_t count = rule["conflicts"].asUInt64();
+    if (count == 0) return "";
+    const std::string name = one_line(rule["name"].asString());
+    std::string notes = str_cat(name, ": ", count, count == 1 ? " conflict" : " conflicts", "; `replicate confirm ", name,
+                                "` clears the list\n");
+    for (const Json::Value& conflict : rule["latest_conflicts"]) {
+        const std::string winner = conflict["winner"].asString(), loser = conflict["loser"].asString();
+        const std::string what =
+            conflict["lost"] == "tags"
+                ? str_cat("version ", winner, " has lost the tags ", json_line(conflict["lost_tags"]))
+                : str_cat("version ", winner, " has won over ", conflict["lost"] == "delete" ? "the delete marker " : "version ", loser);
+        str_append(&notes, "  ", one_line(conflict["key"].asString() + ": " + what), "\n");
+    }
+    if (count > rule["latest_conflicts"].size())
+        str_append(&notes, "  and ", count - rule["latest_conflicts"].size(), " earlier ones; `replicate status ", name, "` lists up to 1000\n");
+    return notes;
+}
+
 void print_feeds(const Json::Value& feeds, bool are_rules) {
     if (FLAGS_feed_json) return static_cast<void>(std::puts(json_line(feeds).c_str()));
     std::vector<std::vector<std::string>> rows = {
@@ -82,7 +104,7 @@ void print_feeds(const Json::Value& feeds, bool are_rules) {
         const auto text = [&feed](const char* name) { return one_line(feed[name].asString()); };
         const uint64_t rate = feed["bandwidth"].asUInt64(), lag_us = feed["lag_ms"].asUInt64() * 1000;
         rows.push_back({text("name"), are_rules ? text("source") : str_cat("arn:minio:sqs::", text("name"), ":webhook"),
-                        text("target"), text("state"), lag_us == 0 ? "0" : format_duration(lag_us), text("backlog"),
+                        (feed["two_way"].asBool() ? "<-> " : "") + text("target"), text("state"), lag_us == 0 ? "0" : format_duration(lag_us), text("backlog"),
                         text("set_aside")});
         if (are_rules)
             rows.back().insert(rows.back().end(), {feed["delete"].asBool() ? "yes" : "no",
@@ -96,6 +118,7 @@ void print_feeds(const Json::Value& feeds, bool are_rules) {
         }
         for (auto at = feed["failures"].begin(); feed["failures"].size() > 1 && at != feed["failures"].end(); ++at)
             str_append(&notes, "  ", one_line(at.name()), ": ", one_line(at->asString()), "\n");
+        notes += conflict_notes(feed);
     }
     print_table(rows, {"LAG", "BACKLOG", "SET ASIDE"});
     std::fputs(notes.c_str(), stdout);
@@ -193,6 +216,22 @@ uint64_t kept_days() {
     return *kept_us / kLifecycleDayUs;
 }
 
+// The other site gets this command's own endpoint and key.
+void add_way_back(const Endpoint& endpoint, Json::Value* request) {
+    const AwsKeys keys = endpoint.current_keys();
+    if (!keys.session_token.empty())
+        throw std::runtime_error("--two-way gives this command's key to the other site, so it must not be temporary");
+    (*request)["two_way"] = true;
+    (*request)["own_url"] = endpoint.url();
+    (*request)["own_access_key"] = keys.access_key;
+    (*request)["own_secret"] = keys.secret;
+    if (endpoint.ca_file().empty()) return;
+    std::string error;
+    const std::optional<std::string> text = read_pem_file(endpoint.ca_file(), &error);
+    if (!text) throw std::runtime_error(str_cat("cannot read ", endpoint.ca_file(), ": ", error));
+    (*request)["own_ca"] = *text;
+}
+
 void manage_replication(Endpoint& endpoint, const Arguments& given) {
     const std::string& action = given[0];
     const bool lists = is_among("status ls", action), takes_settings = is_among("add set", action);
@@ -212,7 +251,9 @@ void manage_replication(Endpoint& endpoint, const Arguments& given) {
             "--delete, its options, --keep-versions and --bandwidth are for add and set, and --wait is for status");
     if (FLAGS_overwrite_newer && !is_among("add resync", action))
         throw std::invalid_argument("--overwrite-newer is for add and resync");
+    if (FLAGS_two_way && action != "add") throw std::invalid_argument("--two-way is for add");
     Json::Value request = feed_request("replication", action, given);
+    if (FLAGS_two_way) add_way_back(endpoint, &request);
     if (lists) return show_replication(endpoint, request);
     if (action == "diff") return show_differences(endpoint, request);
     if (FLAGS_overwrite_newer) request["overwrite_newer"] = true;
@@ -247,7 +288,9 @@ void manage_replication(Endpoint& endpoint, const Arguments& given) {
     if (response.isMember("notice"))
         std::fprintf(stderr, "sandstore: warning: %s\n", one_line(response["notice"].asString()).c_str());
     if (action == "prune") std::puts("extra objects will become pending deletes; `replicate keep` cancels these");
-    if (action == "confirm") std::printf("confirmed %s deletes\n", response["confirmed"].asString().c_str());
+    if (response.isMember("confirmed_conflicts"))
+        std::printf("confirmed %s conflicts\n", response["confirmed_conflicts"].asString().c_str());
+    if (response.isMember("confirmed")) std::printf("confirmed %s deletes\n", response["confirmed"].asString().c_str());
 }
 
 }  // namespace
@@ -282,19 +325,19 @@ int replicate_command(int argc, char** argv) {
     CommandSpec spec{.name = "s3 replicate",
                      .summary =
                          "Replicate s3://BUCKET[/PREFIX] or :/DIRECTORY continuously to "
-                         "http[s]://HOST/BUCKET[/PREFIX]. `diff` compares the sites, `confirm` carries out pending "
-                         "deletes, `keep` cancels them, and `prune` deletes extra objects.",
+                         "http[s]://HOST/BUCKET[/PREFIX], or a bucket both ways. `diff` compares the sites, `confirm` carries out pending "
+                         "deletes or clears conflicts, `keep` cancels pending deletes, and `prune` deletes extra objects.",
                      .usage =
                          "sandstore s3 replicate add NAME SOURCE URL | status [NAME] | "
                          "diff|set|pause|resume|resync|confirm|keep|prune|rm NAME [flags]",
                      .groups = {{"Options",
-                                 {"delete=feed_delete", "delete_delay", "delete_limit", "keep_versions",
+                                 {"two_way", "delete=feed_delete", "delete_delay", "delete_limit", "keep_versions",
                                   "overwrite_newer", "bandwidth", "wait=feed_wait", "json=feed_json"}},
                                 {"Target", {"target_access_key", "target_secret_key", "target_region", "target_ca"}}},
                      .positionals_min = 1,
                      .positionals_max = 4,
                      .positionals_name = "add, status, diff, set, pause, resume, resync, confirm, keep, prune or rm"};
-    spec.command_line_only = {"delete_delay", "delete_limit", "keep_versions", "overwrite_newer"};
+    spec.command_line_only = {"delete_delay", "delete_limit", "keep_versions", "overwrite_newer", "two_way"};
     return run_command(spec, argc, argv, manage_replication);
 }
 

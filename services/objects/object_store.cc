@@ -28,6 +28,10 @@ void follow_settings(const pb::Bucket& bucket, uint64_t wall_us, pb::ChangeObjec
                     "a lifecycle rule would bypass the lock of ", step->key());
     step->set_epoch(bucket.epoch());
     step->set_versioning(bucket.versioning());
+    if (bucket.has_pairing() && !step->has_import()) {
+        step->mutable_pair()->set_site(bucket.pairing().site());
+        step->mutable_pair()->set_first_site(bucket.pairing().first_site());
+    }
     if (step->has_put() && !step->put().object().has_retention() && bucket.default_days() != 0 && !step->has_import()) {
         pb::Retention& retention = *step->mutable_put()->mutable_object()->mutable_retention();
         retention.set_mode(bucket.default_mode());

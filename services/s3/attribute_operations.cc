@@ -3,13 +3,24 @@
 #include "services/s3/content.h"
 #include "services/s3/import_operations.h"
 #include "services/s3/operations.h"
+#include "services/s3/pair_operations.h"
 #include "services/s3/protocol/request_rules.h"
 #include "services/s3/protocol/settings.h"
 
 namespace sandstore::s3 {
 namespace {
 
+// The header names the version, by its write.
+Task<> take_arriving_tags(Call& call, pb::ChangeObject step) {
+    call.demand_right("s3:PutObjectTagging");
+    add_arrival(call, &step);
+    const pb::ObjectChanged changed = co_await call.store.change(call.bucket, call.request.key, std::move(step));
+    demand(changed.refusal());
+    co_await call.answer(kOk);
+}
+
 Task<> amend(Call& call, pb::ChangeObject step) {
+    if (is_arrival(call)) co_return co_await take_arriving_tags(call, std::move(step));
     step.set_bypass_governance(call.bypasses_governance(call.request.key));
     const std::string_view action = operation_of(call.request).action;
     const pb::ObjectVersion object = co_await call.open(call.bucket, call.request.key, call.version(), action, false);

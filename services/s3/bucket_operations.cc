@@ -5,6 +5,7 @@
 #include "services/s3/forced_delete.h"
 #include "services/s3/import_operations.h"
 #include "services/s3/operations.h"
+#include "services/s3/pair_operations.h"
 #include "services/s3/protocol/directory_headers.h"
 #include "services/s3/protocol/error_fields.h"
 #include "services/s3/protocol/request_rules.h"
@@ -198,12 +199,14 @@ Task<> put_bucket_setting(Call& call) {
     const std::string document = co_await call.read_document();
     if (name == "encryption" && blocks_customer_keys(document)) co_await demand_api_level(call, "Blocking SSE-C");
     if (name == "policy") co_await call.renew_users();
+    const std::string two_way_rule = co_await rule_guarding_setting(call);
     const bool varies = call.request.header(kTransitionMinimumHeader) == kTransitionMinimumVaries;
     const auto edit = [&](pb::Bucket* bucket) {
         check_stored_setting(call.request, *bucket);
         check_imported_setting(call, *bucket);
         put_setting(name, document, bucket);
         check_directory_settings(*bucket);
+        check_paired_settings(two_way_rule, *bucket);
         if (name == "policy") call.bind_policy_users(bucket);
         if (name == "lifecycle") bucket->set_transition_minimum_varies(varies);
     };

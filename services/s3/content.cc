@@ -7,6 +7,7 @@
 #include "services/objects/lifecycle.h"
 #include "services/s3/directory_buckets.h"
 #include "services/s3/import_operations.h"
+#include "services/s3/pair_operations.h"
 #include "services/s3/protocol/byte_range.h"
 #include "services/s3/protocol/error_fields.h"
 #include "services/s3/protocol/imports.h"
@@ -90,10 +91,11 @@ pb::ObjectVersion describe_new(Call& call) {
     return object;
 }
 
-pb::ChangeObject put_step(const Call& call, pb::ObjectVersion object) {
+pb::ChangeObject put_step(Call& call, pb::ObjectVersion object) {
     pb::ChangeObject step;
     *step.mutable_put()->mutable_object() = std::move(object);
     add_import(call, &step);
+    add_arrival(call, &step);
     if (call.request.headers.contains("if-match"))
         step.set_if_match(std::string(unquoted(call.request.header("if-match"))));
     if (!call.request.headers.contains("if-none-match")) return step;

@@ -21,7 +21,7 @@ void demand_encrypted_disks(const Call& call);
 // All that the request's headers say of a new object, with the rights that this takes.
 pb::ObjectVersion describe_new(Call& call);
 // A put of it, with the request's conditions.
-pb::ChangeObject put_step(const Call& call, pb::ObjectVersion object);
+pb::ChangeObject put_step(Call& call, pb::ObjectVersion object);
 
 // The If- headers that begin so, in the order of RFC 9110, 13.2.2. Throws PreconditionFailed. False: not modified.
 bool is_wanted(const Request& request, std::string_view prefix, const pb::ObjectVersion& object);

@@ -6,6 +6,7 @@
 #include "services/feed/jobs/service.h"
 #include "services/s3/operations.h"
 #include "services/s3/protocol/cluster_header.h"
+#include "services/s3/protocol/lineage_header.h"
 #include "services/s3/setting_condition.h"
 
 namespace sandstore::s3 {
@@ -117,6 +118,9 @@ Task<> name_replication_places(Call& call) {
     const ServiceHeaders headers =
         co_await feed::places_of(call.options.feed->site(), call.bucket, prefix, call.request.headers);
     for (const auto& [name, value] : headers) call.add_header(name, value);
+    pb::ObjectEntry any_replica;
+    any_replica.set_key(prefix + "*");
+    if (!call.may_show(kReplicateAction, any_replica)) call.add_header(kLineageHeader, kLineageDenied);
     if (call.user().empty() || !call.request.headers.contains(kEndpointsHeader)) co_return;
     const pb::ClusterStatus status = co_await call.store.router().status(false);
     call.add_header(kEndpointsHeader, feed::endpoints_in(status));

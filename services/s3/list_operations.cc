@@ -7,11 +7,13 @@
 #include "services/s3/import_operations.h"
 #include "services/s3/listed_metadata.h"
 #include "services/s3/operations.h"
+#include "services/s3/pair_operations.h"
 #include "services/s3/protocol/change_time_header.h"
 #include "services/s3/protocol/cluster_header.h"
 #include "services/s3/protocol/directory_headers.h"
 #include "services/s3/protocol/error_fields.h"
 #include "services/s3/protocol/imports.h"
+#include "services/s3/protocol/pair_headers.h"
 #include "services/s3/protocol/version_times.h"
 
 namespace sandstore::s3 {
@@ -190,6 +192,7 @@ Task<> list_objects(Call& call) {
 }
 
 Task<> list_versions(Call& call) {
+    if (call.request.headers.contains(kPairHeader)) co_return co_await serve_peer(call);
     Page page(call, List::VERSIONS, "ListVersionsResult");
     const std::string marker(call.request.parameter("key-marker"));
     const std::string_view version = call.request.parameter("version-id-marker");

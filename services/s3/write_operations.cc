@@ -8,6 +8,7 @@
 #include "services/s3/long_operation.h"
 #include "services/s3/minio_requests.h"
 #include "services/s3/operations.h"
+#include "services/s3/pair_operations.h"
 #include "services/s3/protocol/conditions.h"
 #include "services/s3/protocol/directory_headers.h"
 #include "services/s3/protocol/form.h"
@@ -79,6 +80,7 @@ Task<pb::ObjectChanged> remove_version(Call& call, std::string key, uint64_t ver
     step.mutable_remove()->set_moved(call.bucket->is_directory() && call.request.header(kMovedHeader) == "true");
     step.set_bypass_governance(call.bypasses_governance(key));
     add_import(call, &step);
+    add_arrival(call, &step);
     if (if_match) step.set_if_match(std::string(unquoted(*if_match)));
     if (!call.has_right(version == kCurrentVersion ? "s3:DeleteObject" : "s3:DeleteObjectVersion", call.bucket.get(),
                         key))

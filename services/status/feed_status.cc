@@ -57,6 +57,7 @@ Json::Value feed_json(const pb::FeedStatus& feed) {
     json["pending_deletes"] = feed.pending_deletes();
     json["held_deletes"] = feed.held_deletes();
     json["notice"] = feed.notice();
+    if (feed.has_conflicts()) json["conflicts"] = feed.conflicts();
     return json;
 }
 

@@ -2,6 +2,7 @@
 
 #include "actors/objects/object_headers.h"
 #include "runtime/text.h"
+#include "services/feed/jobs/conflict_log.h"
 #include "services/feed/jobs/rule_commands.h"
 #include "services/feed/jobs/rule_report.h"
 #include "services/feed/jobs/target_versioning.h"
@@ -13,6 +14,7 @@ namespace sandstore::feed {
 namespace {
 
 constexpr size_t kDefinitionsMax = 64;  // Of each kind.
+constexpr uint32_t kConflictsInOverview = 20;
 constexpr size_t kDefinitionNameBytesMax = 64;
 constexpr uint64_t kDeleteDelayMinMs = 1000, kDeleteDelayMaxMs = uint64_t{366} * 86'400'000;
 constexpr uint64_t kBandwidthMin = 16 << 10;
@@ -25,12 +27,13 @@ void check_fields(const Json::Value& request) {
     for (const std::string& name : request.getMemberNames()) {
         const Json::Value& value = request[name];
         const bool is_valid =
-            s3::is_among("delete from_environment overwrite_newer", name) ? value.isBool()
-            : s3::is_among("bandwidth delete_delay_ms delete_limit keep_versions_days", name)
+            s3::is_among("delete from_environment overwrite_newer two_way", name) ? value.isBool()
+            : s3::is_among("bandwidth delete_delay_ms delete_limit keep_versions_days pair", name)
                 ? value.isUInt64()
-                : s3::is_among("kind action name source url access_key secret region ca after expected_version",
+                : s3::is_among("kind action name source url access_key secret region ca after expected_version "
+ "own_url own_access_key own_secret own_ca partner",
                                name) &&
-                      json_string(request, name.c_str()) && (name == "ca" || is_header_value(value.asString()));
+                      json_string(request, name.c_str()) && (name.ends_with("ca") || is_header_value(value.asString()));
         require(is_valid, "unknown or invalid field " + s3::url_encode(name));
     }
     require(request["kind"] == kWebhook || request["kind"] == kReplication, "kind must be webhook or replication");
@@ -45,6 +48,8 @@ void check_fields(const Json::Value& request) {
     require(request["keep_versions_days"].asUInt64() <= kKeptDaysMax, "versions can be kept for at most 100 years");
     require(!request.isMember("keep_versions_days") || s3::is_among("add set", request["action"].asString()),
             "keep_versions_days is for add and set");
+    require(!request.isMember("two_way") || (request["action"] == "add" && request["two_way"].asBool()),
+            "two_way is for add, and must be true");
 }
 
 class Administration {
@@ -102,7 +107,7 @@ class Administration {
             if (!name_.empty() && one.first != name_) continue;
             Json::Value entry;
             if (kind_ == kReplication) {
-                entry = co_await rule_status(site_, one.first, one.second);
+                entry = co_await rule_status(site_, one.first, one.second, name_.empty() ? kConflictsInOverview : kConflictsKeptMax);
             } else {
                 const Document lease = co_await site_.get(str_cat(kLeaseRows, kind_, "/", one.first));
                 entry = job_status(kWebhook, one.first, one.second, lease);

@@ -18,10 +18,11 @@ constexpr size_t kAttemptIdBytes = 8;
 
 }  // namespace
 
-KeyQueue::KeyQueue(const RunningRule& running, SiteComparer& comparer, ObjectCopier& copier, SpareKeeper* spares)
+KeyQueue::KeyQueue(const RunningRule& running, SiteComparer& comparer, ObjectCopier& copier, SpareKeeper* spares, PairCopier* pair)
     : running_(running),
       comparer_(comparer),
       copier_(copier),
+      pair_(pair),
       small_(running.site.router, kSmallCopies, std::bind_front(&KeyQueue::sync, this, false)),
       large_(running.site.router, kLargeCopies, std::bind_front(&KeyQueue::sync, this, true)) {
     if (spares == nullptr) return;
@@ -42,6 +43,7 @@ void KeyQueue::add(const std::string& key, const Evidence& evidence, const Recei
     if (!evidence.moved_from.empty()) all.moved_from = evidence.moved_from;
     all.due_delete = evidence.due_delete;
     all.is_confirmed = evidence.is_confirmed;
+    if (pair_ != nullptr) wanted.pair_work.add(evidence.new_version);
     if (order_) order_->note_queued(key, evidence, reserved);
     wanted.receipts.push_back(receipt);
     ++receipts_;
@@ -151,7 +153,8 @@ Task<KeyQueue::Step> KeyQueue::try_step(std::string key, bool is_large) {
     if (is_stopped_) throw Outage("the source was restored or recovered");
     std::exception_ptr refused;
     try {
-        co_return co_await step(key, is_large);
+        const Task<Step> stepping = pair_ != nullptr ? step_of_pair(key, is_large) : step(key, is_large);
+        co_return co_await stepping;
     } catch (const RemoteRefusal& refusal) {
         if (refusal.kind == ResponseClass::kThrottled) {
             std::optional<Deadline>& patience = wanted_.at(key).throttling_patience;
@@ -171,6 +174,23 @@ Task<KeyQueue::Step> KeyQueue::try_step(std::string key, bool is_large) {
     wanted_.at(key).is_refused = object.has_value();
     if (order_) order_->note_read(key, place, object ? std::optional(object->data) : std::nullopt);
     std::rethrow_exception(refused);
+}
+
+Task<KeyQueue::Step> KeyQueue::step_of_pair(std::string key, bool is_large) {
+    PairWork& waiting = wanted_.at(key).pair_work;
+    const PairWork work = std::exchange(waiting, {});
+    bool is_done = false;
+    try {
+        is_done = co_await pair_->update(key, work, is_large ? UINT64_MAX : kSmallReplicaBytes);
+    } catch (const Outage&) {
+        waiting.add_earlier(work);
+        throw;
+    } catch (const std::exception&) {
+        waiting.needs_comparison = true;  // It finds the versions that have failed.
+        throw;
+    }
+    waiting.needs_comparison |= !is_done;
+    co_return is_done ? Step::kDone : Step::kLarge;
 }
 
 Task<KeyQueue::Step> KeyQueue::step(std::string key, bool is_large) {

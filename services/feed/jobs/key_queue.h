@@ -4,6 +4,7 @@
 
 #include "runtime/async/job_runner.h"
 #include "services/feed/jobs/object_copier.h"
+#include "services/feed/jobs/pair_copier.h"
 #include "services/feed/jobs/replica_order.h"
 
 namespace sandstore::feed {
@@ -12,8 +13,8 @@ class KeyQueue {
  public:
     static constexpr size_t kKeysMax = 8192;
 
-    // All must outlive it. `spares` is null if the target keeps versions.
-    KeyQueue(const RunningRule& running, SiteComparer& comparer, ObjectCopier& copier, SpareKeeper* spares);
+    // All must outlive it. `spares` is null if the target keeps versions, and `pair` unless the rule is two-way.
+    KeyQueue(const RunningRule& running, SiteComparer& comparer, ObjectCopier& copier, SpareKeeper* spares, PairCopier* pair);
 
     // As ReplicaOrder::reserve(). Without an order, the place is 0.
     std::shared_ptr<uint64_t> reserve() { return order_ ? order_->reserve() : std::make_shared<uint64_t>(0); }
@@ -44,6 +45,7 @@ class KeyQueue {
         std::string attempt_id;                       // See ObjectCopier::Attempt.
         bool is_refused = false;                      // The target refuses the data that the source has for the key.
         std::optional<Deadline> throttling_patience;  // Starts when the target first asks for a later attempt.
+        PairWork pair_work;
     };
 
     size_t failing() const { return small_.set_aside().size() + large_.set_aside().size(); }
@@ -52,10 +54,12 @@ class KeyQueue {
     Task<> sync(bool is_large, std::string key);
     Task<Step> try_step(std::string key, bool is_large);
     Task<Step> step(std::string key, bool is_large);
+    Task<Step> step_of_pair(std::string key, bool is_large);
 
     const RunningRule& running_;
     SiteComparer& comparer_;
     ObjectCopier& copier_;
+    PairCopier* const pair_;
     std::map<std::string, Wanted> wanted_;
     size_t receipts_ = 0;   // The sum over `wanted_`.
     uint64_t dropped_ = 0;  // Failing keys for which there was no room.

@@ -311,6 +311,7 @@ Task<std::string> RemoteBucket::probe_origin(bool asks_for_sent) {
         known_.learn(rule_.url, std::string(origin()), value_in(response.headers, s3::kEndpointsHeader),
                      site_.router.wall_us());
     has_failed_ = false;
+    is_lineage_denied_ = value_in(response.headers, s3::kLineageHeader) == s3::kLineageDenied;
     clock_us_ = s3::parse_http_time(value_in(response.headers, "date")).value_or(site_.router.wall_us());
     absence_.clear();
     const std::string_view sent = value_in(response.headers, kSentHeader);

@@ -94,11 +94,13 @@ class RemoteBucket {
     // False if sent() is from an earlier probe than the last one that has asked for it.
     bool is_sent_current() const { return is_sent_current_; }
     // Whether its settings say so, and the last write has not shown otherwise by creating no version.
-    bool keeps_versions() const { return has_versioning_ && !has_written_without_version_; }
+    bool keeps_versions() const { return rule_.is_two_way || (has_versioning_ && !has_written_without_version_); }
     void note_versioning(bool is_enabled);
     // As of the last probe. Below the feature level, a node of an earlier release may run the rule too, and the target
     // would take its replicas for clients' writes.
     bool uses_lineages() const { return uses_lineages_; }
+    // As of the last probe: the target is a Sandstore cluster, and ignores lineages because the key lacks the permission.
+    bool is_lineage_denied() const { return uses_lineages_ && is_lineage_denied_; }
     bool is_full() const { return site_.router.now_us() < full_until_us_; }
     // Whether the bucket was found missing since the last call. One that is created again has no replicas.
     bool take_was_missing() { return std::exchange(was_missing_, false); }
@@ -132,6 +134,7 @@ class RemoteBucket {
     bool was_missing_ = false;
     bool knows_conditions_ = true;
     bool uses_lineages_ = false;
+    bool is_lineage_denied_ = false;
     bool has_versioning_ = false;
     bool has_written_without_version_ = false;
     uint64_t clock_us_ = 0;

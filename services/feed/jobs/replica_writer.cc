@@ -20,11 +20,6 @@ namespace {
 constexpr uint64_t kTargetReadBytes = 1 << 20;
 constexpr uint32_t kSpareMode = 0600;
 
-uint64_t buffer_bytes() {
-    constexpr uint64_t kRulesPerShare = 8;
-    return node_memory().share(MemoryUse::kTransfers) / kRulesPerShare;
-}
-
 Fields if_unchanged(const std::optional<Replica>& replica) {
     return replica ? Fields{{"if-match", std::string(replica->header("etag"))}} : Fields{{"if-none-match", "*"}};
 }
@@ -44,12 +39,17 @@ Fields completion_headers(const RemoteRequest& create, Fields condition) {
 
 }  // namespace
 
+uint64_t rule_buffer_bytes() {
+    constexpr uint64_t kRulesPerShare = 8;
+    return node_memory().share(MemoryUse::kTransfers) / kRulesPerShare;
+}
+
 ReplicaWriter::ReplicaWriter(const RunningRule& running, SiteComparer& comparer, const RuleHistory& history)
     : running_(running),
       comparer_(comparer),
       history_(history),
       source_(source_of(running.rule)),
-      buffers_(buffer_bytes()) {}
+      buffers_(rule_buffer_bytes()) {}
 
 // A multipart upload takes its metadata first, so the ETag for its stamp has to be known beforehand.
 Task<RemoteRequest> ReplicaWriter::request_for(std::string key, const SourceObject& object, const Replica* equal) {
@@ -215,7 +215,7 @@ Task<std::string> ReplicaWriter::send_bytes(PartReader read, RemoteRequest reque
     Semaphore::Permit permit;
     if (length > kSmallReplicaBytes) permit = co_await buffers_.acquire(length, Deadline(running_.site.router));
     // Waiting for this memory would queue clients behind a slow target, so the semaphore bounds it instead.
-    const MemoryReservation memory(MemoryUse::kTransfers, std::min(length, buffer_bytes()));
+    const MemoryReservation memory(MemoryUse::kTransfers, std::min(length, rule_buffer_bytes()));
     request.body.reserve(length);
     co_await read(offset, length, &request.body);
     SANDSTORE_CHECK(request.body.size() == length, "read ", request.body.size(), " bytes of ", length);

@@ -10,6 +10,8 @@ namespace sandstore::feed {
 
 inline constexpr uint64_t kSmallReplicaBytes = 256 << 10;
 
+uint64_t rule_buffer_bytes();  // That one rule's uploads may hold in memory.
+
 class ReplicaWriter {
  public:
     ReplicaWriter(const RunningRule& running, SiteComparer& comparer, const RuleHistory& history);

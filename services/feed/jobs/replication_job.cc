@@ -1,6 +1,8 @@
 // Runs a Replicator while that is safe: the source is the one that the rule was made for, has lost nothing, and gets no
 // replicas back from the target. Otherwise the rule stops, and the target stays as it is.
 #include "runtime/text.h"
+#include "services/feed/jobs/pair_link.h"
+#include "services/feed/jobs/pairing.h"
 #include "services/feed/jobs/replication_rule.h"
 #include "services/feed/jobs/replicator.h"
 #include "services/feed/jobs/target_versioning.h"
@@ -22,6 +24,7 @@ class ReplicationJob final : public Job {
                           : !source_error_.empty() ? source_error_
                                                    : target_error_);
         status->set_notice(notice_);
+        if (link_) link_->describe(status);
         replicator_ ? replicator_->describe(status) : describe_idle(status);
         status->set_pending_deletes(progress_.deletes.pending);
         status->set_held_deletes(progress_.deletes.is_held ? progress_.deletes.pending : 0);
@@ -53,6 +56,7 @@ class ReplicationJob final : public Job {
         forget_deletes();
         progress_.places = "";  // A stopped rule leads nowhere, so a rule in the other direction can run.
         co_await site_.remove_all(delete_rows_of(context_.name));
+        if (link_) co_await draw_site_if_recovered(site_, rule_);
     }
 
     Task<> run(RemoteBucket& target) {
@@ -63,10 +67,13 @@ class ReplicationJob final : public Job {
         if (!replicator_ && target_error_.empty()) {
             co_await site_.remove_all(delete_rows_of(context_.name), delete_rows_of(context_.name, rule_));
             const bool is_in_doubt = co_await may_be_rolled_back(site_, progress_);
+            if (link_ && is_in_doubt) link_->note_restart();
             replicator_.emplace(context_, rule_, progress_, target, is_in_doubt);
         }
+        if (link_ && replicator_ && link_->take_has_peer_restarted()) replicator_->request_scan();
         const Document requests = co_await site_.get(request_row_of(context_.name, rule_));
         if (replicator_) replicator_->follow(read_state<RuleRequests>(requests.json));
+        if (link_) link_->follow(read_state<RuleRequests>(requests.json));
         // The rule may be older than the feature level.
         if (rule_.deletes && !is_guarded_) is_guarded_ = co_await guard_source(site_, rule_, context_.name);
     }
@@ -116,9 +123,35 @@ class ReplicationJob final : public Job {
         if (versioning.keeps_versions() && !target_->keeps_versions())
             versioning.obstacle = "the target creates no versions, although its versioning is enabled";
         notice_ = versioning.notice(context_.name, rule_.kept_days == 0 ? kDefaultKeptDays : rule_.kept_days);
+        if (!target_->is_lineage_denied()) co_return;
+        str_append(&notice_, notice_.empty() ? "" : ". Also, ", "the target's key lacks s3:ReplicateObject, so the ",
+                   "target does not record which objects are replicas, and switching back may set keys aside");
+    }
+
+    // The full probe also asks for the status of the other cluster, so most checks do without it.
+    Task<> check_peer(PairLink& link) {
+        const bool is_failing = !replicator_ || !target_error_.empty() || target_->wants_probe();
+        const uint64_t now_us = site_.router.now_us();
+        if (!is_failing && now_us < checked_peer_us_ + link.pause_us()) co_return;
+        try {
+            if (is_failing || now_us >= probed_us_ + kProbeEveryUs) {
+                co_await target_->probe();
+                probed_us_ = now_us;
+                progress_.known_target = target_->known();
+            }
+            const std::string places = co_await link.check(*target_);
+            checked_peer_us_ = now_us;
+            target_error_ = link.obstacle();
+            if (!target_error_.empty()) replicator_.reset();
+            if (closes_loop(rule_, places)) stop_reason_ = kLoopRefusal;
+            progress_.places = places;
+        } catch (const std::exception& error) {
+            target_error_ = error.what();
+        }
     }
 
     Task<> check_target() {
+        if (link_) co_return co_await check_peer(*link_);
         const bool is_due = target_->wants_probe() || site_.router.now_us() >= probed_us_ + kProbeEveryUs;
         if (replicator_ && target_error_.empty() && !is_due) co_return;
         try {
@@ -145,6 +178,8 @@ class ReplicationJob final : public Job {
     bool is_rewound_ = false;
     bool is_guarded_ = false;
     uint64_t probed_us_ = 0;
+    uint64_t checked_peer_us_ = 0;
+    std::unique_ptr<PairLink> link_ = rule_.is_two_way ? std::make_unique<PairLink>(context_, rule_, progress_) : nullptr;
     std::optional<RemoteBucket> target_;
     std::optional<Replicator> replicator_;
     Task<> runner_ = keep_running();

@@ -156,7 +156,7 @@ Task<> demand_no_deleting_rule(Site& site, s3::BucketPointer bucket) {
     }
 }
 
-Task<ServiceHeaders> places_of(Site& site, s3::BucketPointer bucket, std::string prefix, ServiceHeaders request) {
+Task<ServiceHeaders> places_of(Site& site, s3::BucketPointer bucket, std::string prefix, ServiceHeaders request, bool with_two_way) {
     const std::string own = co_await place_of(site, std::move(bucket), std::move(prefix));
     const Documents rules = co_await site.list(str_cat(kDefinitionRows, kReplication, "/"));
     Documents leases = co_await site.list(str_cat(kLeaseRows, kReplication, "/"));
@@ -170,7 +170,7 @@ Task<ServiceHeaders> places_of(Site& site, s3::BucketPointer bucket, std::string
             const std::string sent = co_await describe_sent_objects(site, rule, one.first);
             headers[kSentHeader] = sent;
         }
-        if (rule.is_paused || !closes_loop(rule, own)) continue;
+        if (rule.is_paused || !closes_loop(rule, own) || (rule.is_two_way && !with_two_way)) continue;
         const std::string further = progress.places.value_or(rule.places);
         for (const std::string_view place : s3::list_in(further, ",")) others.emplace(place);
     }

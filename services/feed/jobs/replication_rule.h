@@ -37,8 +37,10 @@ Task<KnownTarget> read_known_target(Site& site, std::string name, const Replicat
 Task<bool> guard_source(Site& site, const ReplicationRule& rule, std::string name);
 Task<> demand_no_deleting_rule(Site& site, s3::BucketPointer bucket);  // Before the bucket is removed.
 
-// The response headers for a listing that has kPlacesHeader. Places are separated by commas.
-Task<ServiceHeaders> places_of(Site& site, s3::BucketPointer bucket, std::string prefix, ServiceHeaders request);
+// The response headers for a listing that has kPlacesHeader. Places are separated by commas. The other site of a
+// pair must not be told its own places, so it gets them without `with_two_way`.
+Task<ServiceHeaders> places_of(Site& site, s3::BucketPointer bucket, std::string prefix, ServiceHeaders request,
+                               bool with_two_way = true);
 bool closes_loop(const ReplicationRule& rule, std::string_view target_places);
 
 }  // namespace sandstore::feed

@@ -45,18 +45,24 @@ void visit_members(ReplicationRule& state, const auto& visit) {
     visit("deletes_since_us", state.deletes_since_us);
     visit("delete_delay_us", state.delete_delay_us);
     visit("delete_limit", state.delete_limit);
+    visit("two_way", state.is_two_way);
+    visit("pair", state.pair);
+    visit("first_site", state.first_site);
+    visit("peer_first_site", state.peer_first_site);
 }
 
 void visit_members(RuleRequests& state, const auto& visit) {
     visit("scan", state.scan);
     visit("prune", state.prune);
     visit("confirmed_us", state.confirmed_us);
+    visit("both_ways", state.both_ways);
 }
 
 void visit_members(ScanFindings& state, const auto& visit) {
     visit("extra", state.extra);
     visit("skipped", state.skipped);
     visit("omitted", state.omitted);
+    visit("different", state.different);
     visit("extra_directories", state.extra_directories);
 }
 
@@ -80,6 +86,29 @@ void visit_members(DeleteProgress& state, const auto& visit) {
     visit("recent_since_us", state.recent_since_us);
 }
 
+void visit_members(PairProgress& state, const auto& visit) {
+    visit("restart", state.restart);
+    visit("peer_life", state.peer_life);
+    visit("verified_request", state.verified_request);
+    visit("is_peer_following", state.is_peer_following);
+    visit("conflicts", state.conflicts);
+}
+
+void visit_members(PeerReport& state, const auto& visit) {
+    visit("cluster", state.cluster);
+    visit("obstacle", state.obstacle);
+    visit("places", state.places);
+    visit("pair", state.pair);
+    visit("first_site", state.first_site);
+    visit("life", state.life);
+    visit("rule", state.rule);
+    visit("state", state.state);
+    visit("generation", state.generation);
+    visit("partner", state.partner);
+    visit("finished_scan", state.finished_scan);
+    visit("requested_scan", state.requested_scan);
+}
+
 void visit_members(RuleProgress& state, const auto& visit) {
     visit("scan", state.scan);
     visit("next_scan", state.next_scan);
@@ -100,6 +129,7 @@ void visit_members(RuleProgress& state, const auto& visit) {
     visit("pauses", state.pauses);
     visit("deletes_since_us", state.deletes_since_us);
     visit("deletes", state.deletes);
+    visit("pair", state.pair);
 }
 
 void visit_members(PendingDelete& state, const auto& visit) {
@@ -181,6 +211,8 @@ template RuleRequests read_state(const Json::Value&);
 template void write_state(RuleRequests, Json::Value*);
 template RuleProgress read_state(const Json::Value&);
 template void write_state(RuleProgress, Json::Value*);
+template PeerReport read_state(const Json::Value&);
+template void write_state(PeerReport, Json::Value*);
 template PendingDelete read_state(const Json::Value&);
 template void write_state(PendingDelete, Json::Value*);
 template VerifiedPair read_state(const Json::Value&);

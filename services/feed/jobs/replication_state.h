@@ -58,6 +58,12 @@ struct ReplicationRule {
     uint64_t delete_delay_us = kDefaultDeleteDelayUs;
     uint64_t delete_limit = 0;  // Per hour, without a confirmation. 0: derived from the size of the source.
 
+    // --- A two-way rule. It has no prefixes and no `deletes`. Its numbers are those of pb::BucketPairing.
+    bool is_two_way = false;
+    uint64_t pair = 0;
+    uint64_t first_site = 0;
+    uint64_t peer_first_site = 0;
+
     bool is_directory() const { return inode != 0; }
 };
 
@@ -66,12 +72,15 @@ struct RuleRequests {
     uint64_t scan = 0;          // The number of the last requested scan.
     uint64_t prune = 0;         // The number of the last scan that is to delete extra objects.
     uint64_t confirmed_us = 0;  // Deletes that were noted before this time of the rule's clock are confirmed.
+    uint64_t both_ways = 0;     // The number of the last scan for which a two-way rule also has the other site scan.
 };
 
 struct ScanFindings {
     uint64_t extra = 0;    // Objects that only the target has, other than pending deletes.
     uint64_t skipped = 0;  // Names of a directory that cannot be objects.
     uint64_t omitted = 0;  // The skipped names that are regular files or directories.
+    // Of a pair: keys with different current versions and nothing to send, because a site has deleted a version for good.
+    uint64_t different = 0;
     // The directories that have extra objects, each with a final slash, or kAnyDirectory.
     std::vector<std::string> extra_directories = {};
 };
@@ -96,6 +105,32 @@ struct DeleteProgress {
     uint64_t confirmed_us = 0;
     uint64_t recent = 0;  // The losses of content that have reached the target without a confirmation in this hour.
     uint64_t recent_since_us = 0;  // The start of that hour.
+};
+
+// Of a two-way rule (pair_link.h).
+struct PairProgress {
+    std::string restart;             // Drawn whenever this site's disks may have been rolled back.
+    std::string peer_life;           // The last PeerReport::life that a scan has been requested for.
+    uint64_t verified_request = 0;   // The last RuleRequests::both_ways whose scan the other site has finished.
+    bool is_peer_following = false;  // As of the last report.
+    uint64_t conflicts = 0;          // That are not confirmed.
+};
+
+// What a site tells the other one about its bucket and that bucket's two-way rule (pair_peer.h). It is not stored.
+struct PeerReport {
+    std::string cluster;
+    std::string obstacle;  // Why the bucket cannot be paired. Empty: it can.
+    std::string places;    // As in kPlacesHeader, without those of the two-way rule.
+    uint64_t pair = 0;     // These two as in pb::BucketPairing.
+    uint64_t first_site = 0;
+    std::string life;  // Changes whenever the bucket may have lost writes.
+
+    std::string rule;  // Its name. Empty: there is none.
+    std::string state;
+    std::string generation;
+    std::string partner;          // The cluster that the rule writes to.
+    uint64_t finished_scan = 0;   // As RuleProgress::finished_request.
+    uint64_t requested_scan = 0;  // The number of the scan that this request has asked for. 0: none.
 };
 
 // The member `progress` of the row lease/replication/NAME. Only the job changes it.
@@ -124,6 +159,7 @@ struct RuleProgress {
 
     uint64_t deletes_since_us = 0;  // Of the rule, as last seen.
     DeleteProgress deletes;
+    PairProgress pair;
 };
 
 // The row delete/NAME/GENERATION-DELETES_SINCE_US/KEY. Times are by the rule's clock.

@@ -34,8 +34,9 @@ Replicator::Replicator(const JobContext& job, const ReplicationRule& rule, RuleP
       deletes_(running_, comparer_),
       spares_(make_spare_keeper()),
       copier_(running_, comparer_, deletes_, spares_.get()),
-      keys_(running_, comparer_, copier_, spares_.get()),
-      scanner_(running_, comparer_, keys_, std::bind_front(&Replicator::note_scan_end, this)),
+      pair_(rule.is_two_way ? std::make_unique<PairCopier>(running_) : nullptr),
+      keys_(running_, comparer_, copier_, spares_.get(), pair_.get()),
+      scanner_(running_, comparer_, pair_.get(), keys_, std::bind_front(&Replicator::note_scan_end, this)),
       reader_(router_, replication_feed(job.site, rule),
               {std::bind_front(&Replicator::take, this), std::bind_front(&Replicator::note_lost_source, this)}) {
     if (!progress_.scanned_us && !progress_.scan) {
@@ -142,6 +143,7 @@ Task<> Replicator::take(Batch batch) {
         if (spares_) spares_->unsent().note_gap();
     }
     if (batch.has_gap || changes_omitted) co_await running_.job.save();
+    if (pair_) co_await pair_->record_conflicts(batch.records);
     co_await keys_.wait_for_room(KeyQueue::kKeysMax);
     while (trees_.size() >= KeyQueue::kKeysMax) co_await keys_.wait_for_progress();
     const std::vector<pb::JournalRecord>& records = batch.records;
@@ -161,6 +163,10 @@ Task<> Replicator::take(Batch batch) {
 }
 
 void Replicator::take_record(const pb::JournalRecord& record, const pb::JournalRecord* other_half, const Batch& batch) {
+    if (pair_) {
+        if (const auto evidence = PairCopier::evidence_in(record)) keys_.add(record.key(), *evidence, batch.receipt);
+        return;
+    }
     const ReplicationRule& rule = running_.rule;
     Evidence evidence{
         .may_have_changed = true, .is_recorded = !is_of_tree(record), .is_new_change = record.time_us() > started_us_};

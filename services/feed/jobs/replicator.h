@@ -15,6 +15,7 @@ class Replicator {
     bool has_lost_source() const { return keys_.is_stopped(); }  // It was restored or recovered.
     bool relies_on_versions() const { return running_.keeps_versions; }
     void follow(const RuleRequests& requests);
+    void request_scan() { scanner_.request_full(false); }  // The target may have lost data.
     void describe(pb::FeedStatus* status);
 
  private:
@@ -52,6 +53,7 @@ class Replicator {
     PendingDeletes deletes_;
     std::unique_ptr<SpareKeeper> spares_;  // Null if the target keeps versions.
     ObjectCopier copier_;
+    std::unique_ptr<PairCopier> pair_;  // Null unless the rule is two-way. It then does the work of `copier_`.
     KeyQueue keys_;
     RuleScanner scanner_;
     std::deque<Tree> trees_;

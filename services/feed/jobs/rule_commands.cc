@@ -4,6 +4,9 @@
 #include "runtime/text.h"
 #include "runtime/text/escape_utf8.h"
 #include "services/feed/jobs/administration.h"
+#include "services/feed/jobs/conflict_log.h"
+#include "services/feed/jobs/pair_peer.h"
+#include "services/feed/jobs/pairing.h"
 #include "services/feed/jobs/pending_deletes.h"
 #include "services/feed/jobs/replication_rule.h"
 #include "services/feed/jobs/rule_report.h"
@@ -32,31 +35,43 @@ class RuleCommand {
 
     Task<Json::Value> remove(const std::function<Task<>()>& save) {
         co_await guard_source(site_, before_, "");  // First, or a failure could leave a guard without a rule.
+        rule_.known_target = co_await read_known_target(site_, name_, before_);
         stored_.json = Json::Value();
         co_await save();
         co_await end_generation();
         co_await site_.remove_all(delete_rows_of(name_));
         co_await site_.remove_all(VerifiedPairs::rows_of(name_));
-        co_return Json::Value(Json::objectValue);
+        Json::Value response(Json::objectValue);
+        Pairing pairing(site_, request_, &rule_, &response);
+        if (rule_.is_two_way) co_await pairing.part();
+        co_return response;
     }
 
     Task<Json::Value> change(const Documents& all, const std::function<Task<>()>& save) {
         if (action_ == "add") name_ends(all);
         const bool is_new = stored_.version == 0;
-        const bool begins = is_new || action_ == "resync" || request_["overwrite_newer"].asBool();
+        const bool pairs = request_["two_way"].asBool();
+        const bool begins = is_new || pairs || action_ == "resync" || request_["overwrite_newer"].asBool();
+        Json::Value response(Json::objectValue);
+        Pairing pairing(site_, request_, &rule_, &response);
+        if (pairs && !is_new && !rule_.is_two_way) co_await demand_in_sync();
+        rule_.is_two_way |= pairs;
+        if (rule_.is_two_way) pairing.check_request();
         take_settings();
         if (action_ == "pause") co_await note_completeness();
         if (action_ == "resume") co_await demand_same_source();
         if (begins || action_ == "resume") rule_.target_sent.clear();
         if (begins) co_await bind_source(site_, &rule_);
+        if (begins && rule_.is_two_way) co_await pairing.check_source(all);
         const bool has_new_access =
             request_.isMember("secret") || request_.isMember("access_key") || request_.isMember("region");
         const bool asks_target =
             begins || action_ == "resume" || has_new_access || request_.isMember("keep_versions_days");
         if (asks_target) co_await check_target();
         if (is_new) demand_unshared_target(all);
-        Json::Value response(Json::objectValue);
-        if (asks_target) co_await settle_versioning(is_new, &response);
+        if (pairs) co_await pairing.pair(peer_);
+        if (action_ == "resync" && rule_.is_two_way) co_await pairing.resync(peer_);
+        if (asks_target && !rule_.is_two_way) co_await settle_versioning(is_new, &response);
         if (begins) co_await begin_generation();
         write_state(rule_, &stored_.json);
         co_await save();
@@ -72,10 +87,17 @@ class RuleCommand {
         auto requests = read_state<RuleRequests>(row.json);
         const RuleProgress progress = progress_in(lease, rule_);
         Json::Value response(Json::objectValue);
+        if (rule_.is_two_way) Pairing(site_, request_, &rule_, &response).check_request();
+        if (rule_.is_two_way && action_ == "confirm") {
+            const uint64_t confirmed = co_await confirm_conflicts(site_, name_);
+            response["confirmed_conflicts"] = confirmed;
+            co_return response;
+        }
         if (s3::is_among("confirm prune", action_) && (rule_.is_paused || lease.json["status"]["state"] == "stopped"))
             cluster::fail(kFeedConflict, str_cat("the rule ", name_, " is paused or stopped, so it deletes nothing"));
         // A client that keeps asking must not keep the rule scanning.
-        if (action_ == "verify" && requests.scan > progress.finished_request.value_or(0)) co_return response;
+        const bool is_requested = requests.scan > progress.finished_request.value_or(0);
+        if (action_ == "verify" && is_requested && !rule_.is_two_way) co_return response;
         if (action_ == "confirm") {
             const Confirmation confirmation = co_await confirm_pending(progress);
             requests.confirmed_us = confirmation.noted_before_us;
@@ -83,6 +105,7 @@ class RuleCommand {
         } else {
             requests.scan = std::max(requests.scan, progress.finished_request.value_or(0)) + 1;
             if (action_ == "prune") requests.prune = requests.scan;
+            if (rule_.is_two_way) requests.both_ways = requests.scan;
         }
         write_state(requests, &row.json);
         co_await site_.put(request_row_of(name_, rule_), row);
@@ -121,7 +144,7 @@ class RuleCommand {
         rule_.region = request_.get("region", rule_.region).asString();
         rule_.ca = request_.get("ca", rule_.ca).asString();
         rule_.bandwidth = request_.get("bandwidth", rule_.bandwidth).asUInt64();
-        rule_.deletes = request_.get("delete", rule_.deletes).asBool();
+        rule_.deletes = !rule_.is_two_way && request_.get("delete", rule_.deletes).asBool();
         rule_.delete_delay_us = request_.get("delete_delay_ms", rule_.delete_delay_us / 1000).asUInt64() * 1000;
         rule_.delete_limit = request_.get("delete_limit", rule_.delete_limit).asUInt64();
         if (request_.isMember("secret"))
@@ -171,8 +194,12 @@ class RuleCommand {
         for (bool may_change_region = !request_.isMember("region");; may_change_region = false) {
             try {
                 RemoteBucket target(site_, rule_, known);
-                if (action_ == "resync") target.accept_successor();
-                rule_.places = co_await target.probe(true);
+                if (action_ == "resync" || request_["two_way"].asBool()) target.accept_successor();
+                rule_.places = co_await target.probe(!rule_.is_two_way);
+                if (rule_.is_two_way) {
+                    peer_ = co_await describe_peer(target);
+                    rule_.places = peer_.places;
+                }
                 rule_.target_sent = target.sent();
                 rule_.known_target = target.known();
                 target_clock_us_ = target.clock_us();
@@ -219,6 +246,14 @@ class RuleCommand {
         rule_.notice = status["notice"].asString();  // A paused rule does not ask the target.
     }
 
+    // A delete that has not arrived would look like a write at the other site, which beats it.
+    Task<> demand_in_sync() {
+        const Json::Value status = co_await rule_status(site_, name_, stored_);
+        if (status["in_sync"].asBool()) co_return;
+        cluster::fail(kFeedConflict, str_cat("the one-way rule ", name_, " is not in sync. Wait for that with `sandstore ",
+                                             "s3 replicate status ", name_, " --wait=1h`, or remove the rule first"));
+    }
+
     Task<> demand_same_source() {
         const bool exists = co_await source_exists(site_, rule_);
         FeedSummary summary{.is_intact = false};
@@ -258,7 +293,8 @@ class RuleCommand {
     Document& stored_;
     const ReplicationRule before_;
     ReplicationRule rule_;
-    uint64_t target_clock_us_ = 0;  // As of check_target().
+    uint64_t target_clock_us_ = 0;  // As of check_target(),
+    PeerReport peer_;               // as is this, for a two-way rule.
 };
 
 }  // namespace

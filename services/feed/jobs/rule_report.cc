@@ -3,6 +3,9 @@
 #include "runtime/text.h"
 #include "runtime/text/escape_utf8.h"
 #include "services/feed/jobs/administration.h"
+#include "services/feed/jobs/conflict_log.h"
+#include "services/feed/jobs/pair_comparer.h"
+#include "services/feed/jobs/pair_peer.h"
 #include "services/feed/jobs/pending_deletes.h"
 #include "services/feed/jobs/replication_rule.h"
 #include "services/s3/protocol/words.h"
@@ -108,11 +111,38 @@ class DiffPage {
     Json::Value differences_ = Json::arrayValue;
 };
 
+Task<Json::Value> pair_differences(Site& site, ReplicationRule rule, KnownTarget known, std::string after) {
+    RemoteBucket peer(site, rule, std::move(known));
+    co_await peer.probe();
+    // Either bucket may have been restored or created again since the rule began.
+    const PeerReport report = co_await describe_peer(peer);
+    const s3::BucketPointer bucket = co_await site.store.buckets().find(rule.bucket);
+    rule.first_site = std::max<uint64_t>(1, bucket->settings.pairing().first_site());
+    rule.peer_first_site = std::max<uint64_t>(2, report.first_site);
+    PairComparer comparer(site, rule, peer);
+    const PairedPage page = co_await comparer.read_page(std::move(after));
+    Json::Value result;
+    Json::Value& differences = result["differences"] = Json::arrayValue;
+    for (const auto& [key, state] : page.keys) {
+        const size_t unsent = plan_transfers(state.own, state.peer).size();
+        const size_t awaited = plan_transfers(state.peer, state.own).size();
+        if (unsent + awaited == 0 && have_same_current(state.own, state.peer)) continue;
+        Json::Value& entry = differences.append(Json::Value());
+        entry["key"] = escape_invalid_utf8(key);
+        entry["kind"] = unsent != 0 ? "missing" : awaited != 0 ? "extra" : "different";
+        entry["detail"] = unsent + awaited == 0 ? "one site has deleted a version for good"
+                                                : str_cat(unsent, " changes to send, ", awaited, " to receive");
+    }
+    result["equal"] = uint64_t{page.keys.size() - differences.size()};
+    if (page.last) result["after"] = s3::url_encode(*page.last);
+    co_return result;
+}
+
 }  // namespace
 
 // Work moves from the journal and the requests to the job's state, and from there to the pending deletes. They are read
 // in this order, so no work from before this request is overlooked.
-Task<Json::Value> rule_status(Site& site, std::string name, Document definition) {
+Task<Json::Value> rule_status(Site& site, std::string name, Document definition, uint32_t conflicts_max) {
     const auto rule = read_state<ReplicationRule>(definition.json);
     FeedSummary summary{.is_intact = false};
     try {
@@ -130,6 +160,8 @@ Task<Json::Value> rule_status(Site& site, std::string name, Document definition)
     if (entry["state"] == "following") {
         const bool is_outdated = co_await may_be_rolled_back(site, progress);
         if (read_state<RuleRequests>(requests.json).scan > progress.finished_request.value_or(UINT64_MAX))
+            entry["state"] = "scanning";
+        if (read_state<RuleRequests>(requests.json).both_ways > progress.pair.verified_request)
             entry["state"] = "scanning";
         if (is_outdated) entry["state"] = "starting";
     }
@@ -155,6 +187,14 @@ Task<Json::Value> rule_status(Site& site, std::string name, Document definition)
     entry["verified_at_ms"] = progress.verified_us / 1000;
     entry["in_sync"] = summary.is_intact && entry["state"] == "following" &&
                        summary.backlog + summary.open_files + pending + entry["set_aside"].asUInt64() == 0;
+    entry["two_way"] = rule.is_two_way;
+    if (!rule.is_two_way) co_return entry;
+    const OpenConflicts conflicts = co_await read_conflicts(site, name, conflicts_max);
+    entry["conflicts"] = conflicts.count;
+    entry["latest_conflicts"] = conflicts.newest;
+    entry["different"] = progress.found.different;
+    entry["delete"] = true;
+    entry["in_sync"] = entry["in_sync"].asBool() && progress.pair.is_peer_following;
     co_return entry;
 }
 
@@ -163,6 +203,7 @@ Task<Json::Value> rule_differences(Site& site, std::string name, Document defini
     co_await bind_source(site, &rule);  // It may have been restored under its name.
     const KnownTarget known = co_await read_known_target(site, name, rule);
     try {
+        if (rule.is_two_way) co_return co_await pair_differences(site, rule, known, s3::url_decode(after));
         DiffPage page(site, name, rule, known);
         co_return co_await page.run(s3::url_decode(after));
     } catch (const cluster::Error&) {

@@ -29,9 +29,9 @@ uint64_t RuleScanner::pause_after_us(uint64_t duration_us, uint64_t keys) {
     return std::max(kFullScanEveryUs, kPausePerScanTime * std::min(duration_us, keys * kScanTimePerKeyMaxUs));
 }
 
-RuleScanner::RuleScanner(const RunningRule& running, SiteComparer& comparer, KeyQueue& keys,
+RuleScanner::RuleScanner(const RunningRule& running, SiteComparer& comparer, PairCopier* pair, KeyQueue& keys,
                          std::function<void()> on_end)
-    : running_(running), progress_(running.progress), comparer_(comparer), keys_(keys), on_end_(std::move(on_end)) {}
+    : running_(running), progress_(running.progress), comparer_(comparer), pair_(pair), keys_(keys), on_end_(std::move(on_end)) {}
 
 RuleScan& RuleScanner::request_quick() {
     if (!progress_.next_scan) progress_.next_scan.emplace().is_quick = true;
@@ -153,7 +153,19 @@ bool RuleScanner::may_differ(const ListedPage::Pair& pair) const {
            (!md5_in(pair.source->etag).empty() && !md5_in(pair.target->etag).empty());
 }
 
+Task<bool> RuleScanner::scan_page_of_pair(RuleScan* scan, Receipt receipt) {
+    const PairCopier::ScannedPage page = co_await pair_->scan_page(scan->after);
+    error_.clear();
+    const Evidence evidence{.may_have_changed = scan->has_gap};
+    for (const std::string& key : page.unsent) co_await keys_.add_slowly(0, key, evidence, receipt);
+    scanned_keys_ += page.keys;
+    scan->found.different += page.different;
+    scan->after = page.last.value_or("");
+    co_return page.last.has_value();
+}
+
 Task<bool> RuleScanner::scan_page(RuleScan* scan, Receipt receipt) {
+    if (pair_ != nullptr) co_return co_await scan_page_of_pair(scan, std::move(receipt));
     const ListedPage page = co_await comparer_.list_both(scan->after);
     error_.clear();
     Evidence evidence{.may_have_changed = scan->has_gap};

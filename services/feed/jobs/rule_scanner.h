@@ -9,8 +9,8 @@ namespace sandstore::feed {
 
 class RuleScanner {
  public:
-    // All must outlive it. `on_end` is called after each scan.
-    RuleScanner(const RunningRule& running, SiteComparer& comparer, KeyQueue& keys, std::function<void()> on_end);
+    // All must outlive it. `pair` is null unless the rule is two-way. `on_end` is called after each scan.
+    RuleScanner(const RunningRule& running, SiteComparer& comparer, PairCopier* pair, KeyQueue& keys, std::function<void()> on_end);
 
     // The pause after a periodic scan of so many keys: a day, or longer in proportion to the scan.
     static uint64_t pause_after_us(uint64_t duration_us, uint64_t keys);
@@ -31,12 +31,14 @@ class RuleScanner {
     Task<> keep_scanning();
     Task<> scan_all();
     Task<bool> scan_page(RuleScan* scan, Receipt receipt);  // Returns whether more follow.
+    Task<bool> scan_page_of_pair(RuleScan* scan, Receipt receipt);
     Task<std::vector<std::string>> extra_keys(const ListedPage& page, std::string after);
     bool may_differ(const ListedPage::Pair& pair) const;
 
     const RunningRule& running_;
     RuleProgress& progress_;
     SiteComparer& comparer_;
+    PairCopier* const pair_;
     KeyQueue& keys_;
     const std::function<void()> on_end_;
     std::string error_;

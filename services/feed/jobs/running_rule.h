@@ -69,6 +69,7 @@ struct Evidence {
     std::string moved_from = {};  // A key whose replica may have the same data.
     uint64_t due_delete = 0;      // The version of the key's pending delete, which is to be carried out now.
     bool is_confirmed = false;    // The operator has confirmed that delete.
+    uint64_t new_version = 0;     // A two-way rule can send this version without a comparison. 0: none.
 };
 
 // Waits for room in the queue, and adds a key. The queue holds the receipt until the key is done or set aside.

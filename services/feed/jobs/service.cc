@@ -178,6 +178,8 @@ void Service::report() {
         set("sandstore_feed_set_aside", "Objects or events that keep failing.", status.set_aside());
         set("sandstore_feed_held_deletes", "Deletes of replicas that wait for a confirmation.", status.held_deletes());
         set("sandstore_feed_gaps", "Losses of changes that are recent or not yet repaired.", status.gaps());
+        if (status.has_conflicts())
+            set("sandstore_feed_conflicts", "Conflicts of a two-way rule that are not confirmed.", status.conflicts());
     }
     dispatcher.send(pb::ACTOR_STATUS, std::move(message));
 }

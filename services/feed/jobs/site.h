@@ -7,6 +7,7 @@
 //   notify/BUCKET_ID        a bucket's notification configuration
 //   aside/NAME/NUMBER       an event that a webhook keeps refusing
 //   gap/NAME/BUCKET         a loss of events that a webhook's job has yet to count
+//   conflict/NAME/...       a conflict that a two-way rule lists (conflict_log.h)
 //   delete/NAME/...         a rule's pending delete (replication_state.h)
 //   request/NAME/...        the scans and confirmations that commands have asked of a rule
 //   verified/NAME/KEY       the ETags of two objects whose data a rule has found equal (verified_pairs.h)
@@ -27,6 +28,7 @@ inline constexpr const char* kDefinitionRows = "define/";
 inline constexpr const char* kLeaseRows = "lease/";
 inline constexpr const char* kNotificationRows = "notify/";
 inline constexpr const char* kAsideRows = "aside/";
+inline constexpr const char* kConflictRows = "conflict/";
 inline constexpr const char* kDeleteRows = "delete/";
 inline constexpr const char* kRequestRows = "request/";
 inline constexpr const char* kVerifiedRows = "verified/";

@@ -15,7 +15,7 @@ constexpr std::string_view kCommonHeaders =
     // Signatures and framing, also as fields of a form.
     "content-sha256 date decoded-content-length security-token algorithm credential signature expires "
     // Checked for every operation.
-    "expected-bucket-owner request-payer sdk-checksum-algorithm sandstore-import "
+    "expected-bucket-owner request-payer sdk-checksum-algorithm sandstore-import sandstore-arrival "
     // SDKs and proxies describe themselves.
     "user-agent api-version te cf-id client-token "
     // Response headers, which s3cmd and others send back when they copy an object's metadata.

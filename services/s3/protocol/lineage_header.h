@@ -17,6 +17,8 @@ namespace sandstore::s3 {
 
 inline constexpr const char* kLineageHeader = "x-sandstore-lineage";
 inline constexpr const char* kReplicateAction = "s3:ReplicateObject";
+// The header's value in the response to a rule's probe whose key lacks that permission.
+inline constexpr const char* kLineageDenied = "denied";
 
 // The value is SEQUENCE.LINEAGE, with the message in base64url.
 struct LineageHeader {

@@ -36,9 +36,14 @@ import { actions, badge, blank, button, card, facts, table, toast } from "./widg
  * @property {number} skipped
  * @property {number} verified_at_ms
  * @property {Record<string, string>} failures
+ * @property {boolean} [two_way]
+ * @property {number} [conflicts]
+ * @property {Conflict[]} [latest_conflicts]
+ * @property {number} [different]
  *
  * @typedef {import("./feeds.js").Feed & RuleFields} Rule
  * @typedef {Pick<Rule, "bandwidth" | "delete" | "delete_delay_ms" | "delete_limit">} Settings
+ * @typedef {{key: string, time_ms: number, lost: string, winner: string, loser?: string, lost_tags?: object}} Conflict
  * @typedef {{key: string, kind: string, detail: string}} Difference
  */
 
@@ -51,8 +56,10 @@ const DEFAULTS = { bandwidth: 0, delete: false, delete_delay_ms: 10_000, delete_
 const reread = async ({ name }) => (await callFeeds({ kind: KIND, action: "list", name }))[0];
 
 /** @param {Rule} rule */
-const deletesOf = ({ delete: deletes, delete_delay_ms: delayMs, delete_limit: limit }) =>
-  deletes ? `After ${duration(delayMs)}${limit ? `, up to ${number(limit)} per hour` : ""}` : "Not replicated";
+function deletesOf({ two_way: isTwoWay, delete: deletes, delete_delay_ms: delayMs, delete_limit: limit }) {
+  if (isTwoWay) return "Delete markers travel both ways";
+  return deletes ? `After ${duration(delayMs)}${limit ? `, up to ${number(limit)} per hour` : ""}` : "Not replicated";
+}
 
 /** @param {Rule} rule */
 const bandwidthOf = ({ bandwidth }) => (bandwidth ? `${size(bandwidth)}/s` : "No limit");
@@ -89,8 +96,7 @@ function settingsEditor(rule) {
         field("Bandwidth per second", bandwidth, "Such as 20 MiB. Empty: no limit."),
       ),
       ca.element,
-      field("Replicate deletes", deletes),
-      options,
+      !rule?.two_way && [field("Replicate deletes", deletes), options],
     ],
     changes() {
       /** @type {Partial<Settings>} */
@@ -228,6 +234,30 @@ async function compare(rule) {
   closed.abort();
 }
 
+/** @param {Conflict} conflict */
+const lossOf = ({ lost, loser, lost_tags: tags }) =>
+  lost === "tags" ? `Tags ${JSON.stringify(tags)}` : `${lost === "delete" ? "Delete marker" : "Version"} ${loser}`;
+
+/** @param {Rule} rule @param {HTMLElement} clear */
+const conflictList = ({ conflicts = 0, latest_conflicts: latest = [] }, clear) =>
+  h(
+    "div",
+    "notice stack",
+    `${count(conflicts, "conflict")}: both sites changed a key concurrently. A write that has lost stays as a version.`,
+    table(
+      "Latest conflicts",
+      latest,
+      [
+        { title: "Key", cell: ({ key }) => h("span", "name", key) },
+        { title: "Resolved", cell: (conflict) => time(conflict.time_ms) },
+        { title: "Won", cell: ({ winner }) => h("span", "name", winner) },
+        { title: "Lost", cell: (conflict) => h("span", "name", lossOf(conflict)) },
+      ],
+      null,
+    ),
+    actions(clear),
+  );
+
 /** @param {Rule} rule */
 function ruleCard(rule) {
   const { name, state, pending_deletes: pending, held_deletes: held } = rule;
@@ -252,13 +282,22 @@ function ruleCard(rule) {
           "The source's objects replace older ones at the target. Newer ones stay. Compare the sites first.",
         ),
       button("Edit", () => edit(rule), { of }),
-      asking("Remove", "remove", `Remove the rule "${name}"?`, "The target stays as it is, and gets no more changes."),
+      asking(
+        "Remove",
+        "remove",
+        `Remove the rule "${name}"?`,
+        rule.two_way
+          ? "Both sites stay as they are, and get no more changes from each other."
+          : "The target stays as it is, and gets no more changes.",
+      ),
     ],
     h(
       "div",
       "stack",
       feedError(rule),
       Boolean(rule.notice) && h("p", "notice", `Warning: ${rule.notice}.`),
+      Boolean(rule.conflicts) &&
+        conflictList(rule, asking("Clear conflicts", "confirm", "Clear the list of conflicts?", "No version changes.")),
       pending > 0 &&
         h(
           "div",
@@ -274,6 +313,7 @@ function ruleCard(rule) {
       facts([
         ["Source", rule.source],
         ["Target", rule.target],
+        ["Direction", Boolean(rule.two_way) && "Both ways"],
         ["Lag", `${duration(rule.lag_ms)}, with ${count(rule.backlog, "change")} waiting`],
         ["Last full comparison", time(rule.verified_at_ms) || "None yet"],
         ["Deletes", deletesOf(rule)],
@@ -281,6 +321,7 @@ function ruleCard(rule) {
         ["Missed changes", rule.gaps > 0 && "A scan is copying them"],
         ["Unsent", rule.open_files > 0 && `Writes to ${count(rule.open_files, "open file")}`],
         ["Only at the target", rule.extra > 0 && count(rule.extra, "object")],
+        ["Different", Boolean(rule.different) && `${count(rule.different ?? 0, "key")}, after a permanent delete`],
         ["Skipped", rule.skipped > 0 && `${number(rule.skipped)} (links, special files or invalid names)`],
         [
           "Set aside",
