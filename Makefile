@@ -183,6 +183,7 @@ test-clients: build test-search-clients test-etcd-clients ## test real clients; 
 	@SANDSTORE_S3_CLIENTS=$(CURDIR)/build/clients python3 -B tests/s3/clients_test.py
 	@SANDSTORE_S3_CLIENTS=$(CURDIR)/build/clients python3 -B tests/s3/more_clients_test.py
 	@SANDSTORE_S3_CLIENTS=$(CURDIR)/build/clients python3 -B tests/s3/directory_clients_test.py
+	@build/clients/bin/python3 -B tests/s3/two_way_clients_test.py
 	@SANDSTORE_TEST_PYTEST=$(CURDIR)/build/clients/bin/pytest python3 -B tests/s3/website_test.py
 	@[ -x build/vaults/bin/weed ] || \
 	    micromamba create -qy -p $(CURDIR)/build/vaults -c conda-forge minio-server garage=2 seaweedfs=4.18

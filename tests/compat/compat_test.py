@@ -26,6 +26,7 @@ import make_mounts
 import make_outages
 import make_packed_backup
 import make_paged_state
+import make_pair
 import make_part_index
 import make_people
 import make_rotation
@@ -453,6 +454,16 @@ class StoredData(CompatTest):
             for key, lineage in make_lineage.LINEAGES.items():
                 headers = s3.ok("HEAD", f"{bucket}/{key}", x_sandstore_lineage="?").headers
                 self.assertEqual(headers["x-sandstore-lineage"].partition(".")[2], lineage)
+
+    def test_state_of_a_paired_bucket_opens(self):
+        site = make_journals.site_of(start(self.cluster_from(make_pair.NAME, make_pair.VARIANT, 1, s3=True)))
+        self.assertEqual(site.contents("data"), {"conflict": b"winner", "tagged": b"arrived"})
+        self.assertEqual(site.s3.get("data/tagged", "tagging").one("TagSet/Tag/Value"), "other")
+        (conflict,) = site.feed("pair")["latest_conflicts"]
+        site.s3.ok("DELETE", "data/conflict", {"versionId": conflict["winner"]})
+        self.assertEqual(site.s3.get("data/conflict").headers["x-amz-version-id"], conflict["loser"])
+        histories = site.s3.get("data", {"versions": "", "prefix": "expired", "max-keys": 9}, x_sandstore_pair="list")
+        self.assertIn(b"expired", histories.body)
 
     def test_state_with_part_indices_opens(self):
         part, parts = make_part_index.PART, make_part_index.PARTS
