@@ -5,6 +5,7 @@ import os
 import queue
 import statistics
 import subprocess
+import sys
 import tempfile
 import time
 from collections.abc import Callable
@@ -88,7 +89,7 @@ def watch(site: Site, sampled: "queue.Queue[tuple[str, float]]", count: int) -> 
     """Returns the seconds from each response until the site lists the key. MinIO would pass a HEAD on to its peer."""
     s3, lags = site.s3, []
     for _ in range(count):
-        path, written = sampled.get(timeout=harness.PATIENCE_S)
+        path, written = sampled.get(timeout=10 * harness.PATIENCE_S)
         bucket, _, key = path.partition("/")
         while not s3.get(bucket, {"list-type": 2, "prefix": key}).all("Contents/Key"):
             if time.monotonic() > written + 10 * harness.PATIENCE_S:
@@ -127,7 +128,9 @@ def load(pair: Pair, bucket: str, number: int, seconds: int) -> dict[str, float]
 def compare(programs: Path, rounds: int, seconds: int) -> bool:
     def measure(pair: Pair, number: int) -> dict[str, float]:
         alone = load(pair, "plain", number, seconds)["CPU us per PUT, both sites"]
-        return {**load(pair, "paired", number, seconds), "CPU us per PUT without replication": alone}
+        result = {**load(pair, "paired", number, seconds), "CPU us per PUT without replication": alone}
+        print(pair.name, *(f"{value:.0f}" for value in result.values()), file=sys.stderr)
+        return result
 
     with contextlib.ExitStack() as stack:
         pairs = [start_sandstore(stack), start_minio(stack, programs)]

@@ -225,11 +225,13 @@ void add_way_back(const Endpoint& endpoint, Json::Value* request) {
     (*request)["own_url"] = endpoint.url();
     (*request)["own_access_key"] = keys.access_key;
     (*request)["own_secret"] = keys.secret;
-    if (endpoint.ca_file().empty()) return;
+    if (endpoint.ca_file().empty() || !endpoint.url().starts_with("https:")) return;
     std::string error;
     const std::optional<std::string> text = read_pem_file(endpoint.ca_file(), &error);
     if (!text) throw std::runtime_error(str_cat("cannot read ", endpoint.ca_file(), ": ", error));
-    (*request)["own_ca"] = *text;
+    // AWS_CA_BUNDLE often names all public CAs, which fit no request, and which the other site trusts anyway.
+    constexpr size_t kPrivateCaBytesMax = 16 << 10;
+    if (text->size() <= kPrivateCaBytesMax) (*request)["own_ca"] = *text;
 }
 
 void manage_replication(Endpoint& endpoint, const Arguments& given) {

@@ -304,6 +304,9 @@ class Targets(S3Test):
             self.a.s3.ok("PUT" if body else "DELETE", "vault/key", "", body or b"")
             self.a.await_feed("vault", in_sync=True)
             self.assertEqual(self.b.contents("vault").get("key"), body)
+        self.a.do("replicate", "set", "vault", "--bandwidth=0")  # The job starts again, and probes at once.
+        harness.wait_until("status warns", lambda: "lacks s3:ReplicateObject" in self.a.feed("vault")["notice"])
+        self.assertNotIn("ReplicateObject", self.a.feed("photos")["notice"])
 
 
 if __name__ == "__main__":

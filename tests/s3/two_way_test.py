@@ -1,6 +1,7 @@
 """Two-way replication through the real commands, backups and S3 servers. sim_two_way_test has the faults."""
 import json
 import os
+import pathlib
 import zlib
 
 from feed_kit import Receiver, Site
@@ -30,8 +31,8 @@ class TwoWay(ToolsTest):
         for site in self.a, self.b:
             site.s3.put("data")
 
-    def pair(self) -> str:
-        return str(self.a.do("replicate", "add", "pair", "s3://data", *self.b.as_target("data"), "--two-way"))
+    def pair(self, *flags: str) -> str:
+        return str(self.a.do("replicate", "add", "pair", "s3://data", *self.b.as_target("data"), "--two-way", *flags))
 
     def refusal(self, source: str, target: str, *flags: str) -> str:
         done = self.a.attempt("replicate", "add", "other", source, *self.b.as_target(target), "--two-way", *flags)
@@ -97,7 +98,7 @@ class TwoWay(ToolsTest):
         gauge = 'sandstore_feed_conflicts{kind="replication",name="pair"} '
         wait_until("the metric counts them", lambda: any(
             line.startswith(gauge) and float(line.split()[-1]) >= 2
-            for line in self.second.nodes[0].get("/metrics")[1].splitlines()))
+            for line in self.second.nodes[0].get("/metrics")[1].decode().splitlines()))
         self.assertIn("confirmed 3 conflicts", self.a.do("replicate", "confirm", "pair"))
         self.assertIn("6 equal", self.a.do("replicate", "diff", "pair"))
 
@@ -120,7 +121,9 @@ class TwoWay(ToolsTest):
 
     def test_a_restored_bucket_catches_up_and_displaces_nothing(self) -> None:
         self.a.s3.versioning("data")
-        self.pair()
+        bundle = pathlib.Path(self.nodes.folder, "bundle.pem")  # As large as a system's, which fits no request.
+        bundle.write_text(2000 * "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n")
+        self.pair(f"--ca-bundle={bundle}")
         for key in "replaced", "expired":
             self.a.s3.put(f"data/{key}", b"old")
         backup = self.do("backup", "create", "-")
