@@ -256,7 +256,8 @@ class Step {
 
     uint64_t sequence_after(const std::optional<Found>& current) const {
         uint64_t sequence = std::max(next_sequence(), current ? current->object.sequence() + 1 : 0);
-        if (paired_) sequence = planted("sequence-by-clock") ? when_.time_us : std::max(sequence, paired_->next_sequence());
+        if (paired_)
+            sequence = planted("sequence-by-clock") ? when_.time_us : std::max(sequence, paired_->next_sequence());
         // A version from another Sandstore cluster has an id of the same kind.
         while (current && names_version() && key_.find(sequence)) ++sequence;
         return sequence;

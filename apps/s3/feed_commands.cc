@@ -30,7 +30,7 @@ DEFINE_string(keep_versions, "",
               "enable versioning on the target, and expire old versions after so many days; a new rule has 30d; 0: "
               "leave the target's settings alone");
 DEFINE_bool(two_way, false,
- "with add: pair a versioned bucket with one in another Sandstore cluster, so that both take writes");
+            "with add: pair a versioned bucket with one in another Sandstore cluster, so that both take writes");
 DEFINE_string(feed_wait, "",
               "with status: compare the sites, and wait up to this long, such as 10m, until all has arrived");
 DEFINE_bool(feed_json, false, "print the list as JSON");
@@ -79,18 +79,20 @@ std::string conflict_notes(const Json::Value& rule) {
     const uint64_t count = rule["conflicts"].asUInt64();
     if (count == 0) return "";
     const std::string name = one_line(rule["name"].asString());
-    std::string notes = str_cat(name, ": ", count, count == 1 ? " conflict" : " conflicts", "; `replicate confirm ", name,
-                                "` clears the list\n");
+    std::string notes = str_cat(name, ": ", count, count == 1 ? " conflict" : " conflicts", "; `replicate confirm ",
+                                name, "` clears the list\n");
     for (const Json::Value& conflict : rule["latest_conflicts"]) {
         const std::string winner = conflict["winner"].asString(), loser = conflict["loser"].asString();
         const std::string what =
             conflict["lost"] == "tags"
                 ? str_cat("version ", winner, " has lost the tags ", json_line(conflict["lost_tags"]))
-                : str_cat("version ", winner, " has won over ", conflict["lost"] == "delete" ? "the delete marker " : "version ", loser);
+                : str_cat("version ", winner, " has won over ",
+                          conflict["lost"] == "delete" ? "the delete marker " : "version ", loser);
         str_append(&notes, "  ", one_line(conflict["key"].asString() + ": " + what), "\n");
     }
     if (count > rule["latest_conflicts"].size())
-        str_append(&notes, "  and ", count - rule["latest_conflicts"].size(), " earlier ones; `replicate status ", name, "` lists up to 1000\n");
+        str_append(&notes, "  and ", count - rule["latest_conflicts"].size(), " earlier ones; `replicate status ", name,
+                   "` lists up to 1000\n");
     return notes;
 }
 
@@ -104,8 +106,8 @@ void print_feeds(const Json::Value& feeds, bool are_rules) {
         const auto text = [&feed](const char* name) { return one_line(feed[name].asString()); };
         const uint64_t rate = feed["bandwidth"].asUInt64(), lag_us = feed["lag_ms"].asUInt64() * 1000;
         rows.push_back({text("name"), are_rules ? text("source") : str_cat("arn:minio:sqs::", text("name"), ":webhook"),
-                        (feed["two_way"].asBool() ? "<-> " : "") + text("target"), text("state"), lag_us == 0 ? "0" : format_duration(lag_us), text("backlog"),
-                        text("set_aside")});
+                        (feed["two_way"].asBool() ? "<-> " : "") + text("target"), text("state"),
+                        lag_us == 0 ? "0" : format_duration(lag_us), text("backlog"), text("set_aside")});
         if (are_rules)
             rows.back().insert(rows.back().end(), {feed["delete"].asBool() ? "yes" : "no",
                                                    rate == 0 ? "none" : format_bytes(rate) + "/s"});
@@ -324,21 +326,23 @@ int events_command(int argc, char** argv) {
 }
 
 int replicate_command(int argc, char** argv) {
-    CommandSpec spec{.name = "s3 replicate",
-                     .summary =
-                         "Replicate s3://BUCKET[/PREFIX] or :/DIRECTORY continuously to "
-                         "http[s]://HOST/BUCKET[/PREFIX], or a bucket both ways. `diff` compares the sites, `confirm` carries out pending "
-                         "deletes or clears conflicts, `keep` cancels pending deletes, and `prune` deletes extra objects.",
-                     .usage =
-                         "sandstore s3 replicate add NAME SOURCE URL | status [NAME] | "
-                         "diff|set|pause|resume|resync|confirm|keep|prune|rm NAME [flags]",
-                     .groups = {{"Options",
-                                 {"two_way", "delete=feed_delete", "delete_delay", "delete_limit", "keep_versions",
-                                  "overwrite_newer", "bandwidth", "wait=feed_wait", "json=feed_json"}},
-                                {"Target", {"target_access_key", "target_secret_key", "target_region", "target_ca"}}},
-                     .positionals_min = 1,
-                     .positionals_max = 4,
-                     .positionals_name = "add, status, diff, set, pause, resume, resync, confirm, keep, prune or rm"};
+    CommandSpec spec{
+        .name = "s3 replicate",
+        .summary =
+            "Replicate s3://BUCKET[/PREFIX] or :/DIRECTORY continuously to "
+            "http[s]://HOST/BUCKET[/PREFIX], or a bucket both ways. `diff` compares the sites, `confirm` carries out "
+            "pending "
+            "deletes or clears conflicts, `keep` cancels pending deletes, and `prune` deletes extra objects.",
+        .usage =
+            "sandstore s3 replicate add NAME SOURCE URL | status [NAME] | "
+            "diff|set|pause|resume|resync|confirm|keep|prune|rm NAME [flags]",
+        .groups = {{"Options",
+                    {"two_way", "delete=feed_delete", "delete_delay", "delete_limit", "keep_versions",
+                     "overwrite_newer", "bandwidth", "wait=feed_wait", "json=feed_json"}},
+                   {"Target", {"target_access_key", "target_secret_key", "target_region", "target_ca"}}},
+        .positionals_min = 1,
+        .positionals_max = 4,
+        .positionals_name = "add, status, diff, set, pause, resume, resync, confirm, keep, prune or rm"};
     spec.command_line_only = {"delete_delay", "delete_limit", "keep_versions", "overwrite_newer", "two_way"};
     return run_command(spec, argc, argv, manage_replication);
 }

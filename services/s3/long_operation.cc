@@ -60,7 +60,8 @@ Task<> answer_when_done(Call& call, Task<std::string> work, const pb::ChangeObje
 }
 
 Task<> name_new_version(Call& call, pb::ChangeObject* step) {
-    if (call.bucket->settings.versioning() != pb::VERSIONING_ENABLED || step->has_import() || step->has_pair()) co_return;
+    if (call.bucket->settings.versioning() != pb::VERSIONING_ENABLED || step->has_import() || step->has_pair())
+        co_return;
     const uint64_t version = co_await call.store.name_version(call.bucket, call.request.key);
     step->mutable_put()->set_version(version);
 }

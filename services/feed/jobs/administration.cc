@@ -27,12 +27,13 @@ void check_fields(const Json::Value& request) {
     for (const std::string& name : request.getMemberNames()) {
         const Json::Value& value = request[name];
         const bool is_valid =
-            s3::is_among("delete from_environment overwrite_newer two_way", name) ? value.isBool()
+            s3::is_among("delete from_environment overwrite_newer two_way converts", name) ? value.isBool()
             : s3::is_among("bandwidth delete_delay_ms delete_limit keep_versions_days pair", name)
                 ? value.isUInt64()
-                : s3::is_among("kind action name source url access_key secret region ca after expected_version "
- "own_url own_access_key own_secret own_ca partner",
-                               name) &&
+                : s3::is_among(
+                      "kind action name source url access_key secret region ca after expected_version "
+                      "own_url own_access_key own_secret own_ca partner",
+                      name) &&
                       json_string(request, name.c_str()) && (name.ends_with("ca") || is_header_value(value.asString()));
         require(is_valid, "unknown or invalid field " + s3::url_encode(name));
     }
@@ -107,7 +108,8 @@ class Administration {
             if (!name_.empty() && one.first != name_) continue;
             Json::Value entry;
             if (kind_ == kReplication) {
-                entry = co_await rule_status(site_, one.first, one.second, name_.empty() ? kConflictsInOverview : kConflictsKeptMax);
+                entry = co_await rule_status(site_, one.first, one.second,
+                                             name_.empty() ? kConflictsInOverview : kConflictsKeptMax);
             } else {
                 const Document lease = co_await site_.get(str_cat(kLeaseRows, kind_, "/", one.first));
                 entry = job_status(kWebhook, one.first, one.second, lease);

@@ -18,7 +18,8 @@ constexpr size_t kAttemptIdBytes = 8;
 
 }  // namespace
 
-KeyQueue::KeyQueue(const RunningRule& running, SiteComparer& comparer, ObjectCopier& copier, SpareKeeper* spares, PairCopier* pair)
+KeyQueue::KeyQueue(const RunningRule& running, SiteComparer& comparer, ObjectCopier& copier, SpareKeeper* spares,
+                   PairCopier* pair)
     : running_(running),
       comparer_(comparer),
       copier_(copier),

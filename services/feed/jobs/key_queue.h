@@ -14,7 +14,8 @@ class KeyQueue {
     static constexpr size_t kKeysMax = 8192;
 
     // All must outlive it. `spares` is null if the target keeps versions, and `pair` unless the rule is two-way.
-    KeyQueue(const RunningRule& running, SiteComparer& comparer, ObjectCopier& copier, SpareKeeper* spares, PairCopier* pair);
+    KeyQueue(const RunningRule& running, SiteComparer& comparer, ObjectCopier& copier, SpareKeeper* spares,
+             PairCopier* pair);
 
     // As ReplicaOrder::reserve(). Without an order, the place is 0.
     std::shared_ptr<uint64_t> reserve() { return order_ ? order_->reserve() : std::make_shared<uint64_t>(0); }

@@ -61,7 +61,8 @@ std::optional<Evidence> PairCopier::evidence_in(const pb::JournalRecord& record)
     if ((record.is_arrival() && !planted("arrivals-echo")) || (!is_version && !is_of_tags)) return std::nullopt;
     // A large object is worth a round trip, in case its record has come a second time.
     const bool is_sent_at_once = is_version && record.version() > kNullVersion && record.size() <= kSmallReplicaBytes;
-    return Evidence{.may_have_changed = true, .is_recorded = true, .new_version = is_sent_at_once ? record.version() : 0};
+    return Evidence{
+        .may_have_changed = true, .is_recorded = true, .new_version = is_sent_at_once ? record.version() : 0};
 }
 
 Task<> PairCopier::record_conflicts(const std::vector<pb::JournalRecord>& records) {

@@ -37,9 +37,9 @@ class PairLink {
     const uint64_t started_us_ = job_.site.router.now_us();
     std::optional<PeerReport> report_;  // The last one.
     std::string obstacle_;
-    uint64_t wanted_request_ = 0;  // Numbers of this site's scans: the last one that is to cover both directions,
-    uint64_t passed_request_ = 0;  // and the last one that was passed on.
-    uint64_t awaited_scan_ = 0;    // The other site's number for that,
+    uint64_t wanted_request_ = 0;     // Numbers of this site's scans: the last one that is to cover both directions,
+    uint64_t passed_request_ = 0;     // and the last one that was passed on.
+    uint64_t awaited_scan_ = 0;       // The other site's number for that,
     std::string awaited_generation_;  // in this generation of its rule.
     Task<> counter_ = keep_counting();
 };

@@ -22,7 +22,8 @@ Task<std::string> ask_peer(RemoteBucket& peer, std::string action, Fields query)
     const RemoteRequest request{"GET", std::nullopt, std::move(query), {{s3::kPairHeader, action}}};
     ServiceResponse response = co_await peer.call(request);
     if (value_in(response.headers, s3::kPairHeader) != action)
-        throw std::runtime_error("two-way replication needs a Sandstore cluster of this release or later at both sites");
+        throw std::runtime_error(
+            "two-way replication needs a Sandstore cluster of this release or later at both sites");
     co_return std::move(response.body);
 }
 

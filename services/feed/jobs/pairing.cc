@@ -69,7 +69,8 @@ Task<> Pairing::check_source(const Documents& all) const {
             str_cat("cannot pair the bucket ", rule_.bucket, ": enable its versioning first"));
     for (const auto& [name, definition] : all) {
         const auto other = read_state<ReplicationRule>(definition.json);
-        if (name == name_ || !other.is_two_way || other.bucket != rule_.bucket || planted("third-site-paired")) continue;
+        if (name == name_ || !other.is_two_way || other.bucket != rule_.bucket || planted("third-site-paired"))
+            continue;
         cluster::fail(kFeedConflict, str_cat("the rule ", name, " already pairs ", other.source, " with ", other.target,
                                              ". A third site can only be the target of a one-way rule"));
     }
@@ -123,19 +124,21 @@ Task<> Pairing::pair(PeerReport peer) {
     rule_.peer_first_site = peer.first_site;
     rule_.notice.clear();
     if (is_from_peer()) co_return;
-    note("objects, tags and delete markers travel both ways, asynchronously. Of two concurrent writes the later one "
-         "becomes current, the other stays as a version, and `replicate status` lists the conflict");
-    note("conditional writes (If-Match, If-None-Match) decide only at the site that gets them, so they are no lock "
-         "across sites");
+    note(
+        "objects, tags and delete markers travel both ways, asynchronously. Of two concurrent writes the later one "
+        "becomes current, the other stays as a version, and `replicate status` lists the conflict");
+    note(
+        "conditional writes (If-Match, If-None-Match) decide only at the site that gets them, so they are no lock "
+        "across sites");
     note("deleting a version for good stays local, as do ACLs, bucket settings and SSE-C objects");
 }
 
 Task<> Pairing::resync(PeerReport peer) {
     check_peer(peer);
     if (peer.pair != rule_.pair || peer.first_site != rule_.peer_first_site) {
-        cluster::fail(kFeedConflict, str_cat(rule_.target, " is no longer paired with this bucket. Repeat `sandstore s3 ",
-                                             "replicate add ", name_, " ", rule_.source, " ", rule_.target,
-                                             " --two-way`"));
+        cluster::fail(kFeedConflict,
+                      str_cat(rule_.target, " is no longer paired with this bucket. Repeat `sandstore s3 ",
+                              "replicate add ", name_, " ", rule_.source, " ", rule_.target, " --two-way`"));
     }
     const uint64_t first_site = rule_.first_site;
     const s3::BucketPointer bucket = co_await site_.store.buckets().find(rule_.bucket);
@@ -166,6 +169,7 @@ Task<> Pairing::add_at_peer() {
     Json::Value back;
     back["action"] = "add";
     back["two_way"] = true;
+    back["converts"] = !rule_.generation.empty() && rule_.peer_first_site == 0;  // The stored rule is one-way.
     back["partner"] = site_.cluster();
     back["source"] = "s3://" + rule_.target_bucket;
     back["url"] = str_cat(origin, "/", rule_.bucket);

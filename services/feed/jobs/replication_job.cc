@@ -179,7 +179,8 @@ class ReplicationJob final : public Job {
     bool is_guarded_ = false;
     uint64_t probed_us_ = 0;
     uint64_t checked_peer_us_ = 0;
-    std::unique_ptr<PairLink> link_ = rule_.is_two_way ? std::make_unique<PairLink>(context_, rule_, progress_) : nullptr;
+    std::unique_ptr<PairLink> link_ =
+        rule_.is_two_way ? std::make_unique<PairLink>(context_, rule_, progress_) : nullptr;
     std::optional<RemoteBucket> target_;
     std::optional<Replicator> replicator_;
     Task<> runner_ = keep_running();

@@ -156,7 +156,8 @@ Task<> demand_no_deleting_rule(Site& site, s3::BucketPointer bucket) {
     }
 }
 
-Task<ServiceHeaders> places_of(Site& site, s3::BucketPointer bucket, std::string prefix, ServiceHeaders request, bool with_two_way) {
+Task<ServiceHeaders> places_of(Site& site, s3::BucketPointer bucket, std::string prefix, ServiceHeaders request,
+                               bool with_two_way) {
     const std::string own = co_await place_of(site, std::move(bucket), std::move(prefix));
     const Documents rules = co_await site.list(str_cat(kDefinitionRows, kReplication, "/"));
     Documents leases = co_await site.list(str_cat(kLeaseRows, kReplication, "/"));

@@ -214,6 +214,8 @@ class RuleCommand {
                 if (refusal != nullptr) rule_.region = s3::url_encode(refusal->region);
             }
         }
+        // The other site's one-way rule is about to become two-way. The job still detects any other loop.
+        if (request_["converts"].asBool()) co_return;
         if (closes_loop(rule_, rule_.places) && !rule_.is_paused) cluster::fail(kFeedConflict, kLoopRefusal);
     }
 
@@ -250,8 +252,9 @@ class RuleCommand {
     Task<> demand_in_sync() {
         const Json::Value status = co_await rule_status(site_, name_, stored_);
         if (status["in_sync"].asBool()) co_return;
-        cluster::fail(kFeedConflict, str_cat("the one-way rule ", name_, " is not in sync. Wait for that with `sandstore ",
-                                             "s3 replicate status ", name_, " --wait=1h`, or remove the rule first"));
+        cluster::fail(kFeedConflict,
+                      str_cat("the one-way rule ", name_, " is not in sync. Wait for that with `sandstore ",
+                              "s3 replicate status ", name_, " --wait=1h`, or remove the rule first"));
     }
 
     Task<> demand_same_source() {

@@ -31,7 +31,12 @@ uint64_t RuleScanner::pause_after_us(uint64_t duration_us, uint64_t keys) {
 
 RuleScanner::RuleScanner(const RunningRule& running, SiteComparer& comparer, PairCopier* pair, KeyQueue& keys,
                          std::function<void()> on_end)
-    : running_(running), progress_(running.progress), comparer_(comparer), pair_(pair), keys_(keys), on_end_(std::move(on_end)) {}
+    : running_(running),
+      progress_(running.progress),
+      comparer_(comparer),
+      pair_(pair),
+      keys_(keys),
+      on_end_(std::move(on_end)) {}
 
 RuleScan& RuleScanner::request_quick() {
     if (!progress_.next_scan) progress_.next_scan.emplace().is_quick = true;

@@ -10,7 +10,8 @@ namespace sandstore::feed {
 class RuleScanner {
  public:
     // All must outlive it. `pair` is null unless the rule is two-way. `on_end` is called after each scan.
-    RuleScanner(const RunningRule& running, SiteComparer& comparer, PairCopier* pair, KeyQueue& keys, std::function<void()> on_end);
+    RuleScanner(const RunningRule& running, SiteComparer& comparer, PairCopier* pair, KeyQueue& keys,
+                std::function<void()> on_end);
 
     // The pause after a periodic scan of so many keys: a day, or longer in proportion to the scan.
     static uint64_t pause_after_us(uint64_t duration_us, uint64_t keys);

@@ -20,14 +20,17 @@ constexpr int64_t kWildSkewS = 86'400;
 class PairRun {
  public:
     explicit PairRun(uint64_t seed)
-        : sites_(seed, {.nodes = seed % 8 == 0 ? 3 : 1, .journal_bytes = seed % 3 == 0 ? 500 : journal::kDefaultBytes}) {}
+        : sites_(seed,
+                 {.nodes = seed % 8 == 0 ? 3 : 1, .journal_bytes = seed % 3 == 0 ? 500 : journal::kDefaultBytes}) {}
 
     // Returns the first violation with the steps that led to it, or an empty string.
     std::string run() {
         for (uint64_t left = draw(6); left > 0; --left) {
             const std::string key = any_key();
             log("old ", key);
-            left == 1 ? model_.put_at_both(key) : left == 2 ? model_.remove(any_site(), key) : model_.put(any_site(), key);
+            left == 1   ? model_.put_at_both(key)
+            : left == 2 ? model_.remove(any_site(), key)
+                        : model_.put(any_site(), key);
         }
         command(any_site(), "add");
         for (int step = 0; step < 50 && model_.violation.empty(); ++step) {
@@ -107,8 +110,9 @@ class PairRun {
                 if (sites_.status(site)["in_sync"].asBool()) return model_.check_converged();
             }
         } else if (!sites_.status(site).isNull()) {
-            const int code = sites_.try_request(site, "PUT /data?versioning",
-                "<VersioningConfiguration><Status>Suspended</Status></VersioningConfiguration>");
+            const int code =
+                sites_.try_request(site, "PUT /data?versioning",
+                                   "<VersioningConfiguration><Status>Suspended</Status></VersioningConfiguration>");
             model_.check(code == 409, "a paired bucket loses its versioning");
         }
     }
@@ -138,14 +142,12 @@ class PairRun {
         model_.check_converged();
         const uint64_t sent = sites_.sent_writes;
         sites_.command(0, "verify");
-        model_.put(1, "last");
-        sites_.pass_ms(5000);
-        // The scan may see the new key before the journal's record has been taken.
-        model_.check(sites_.sent_writes - sent <= 2, "an idle pair writes");
-        const uint64_t scanned = sites_.sent_writes;
+        for (int second = 0; second < 60 && !sites_.status(0)["in_sync"].asBool(); ++second) sites_.pass_ms(1000);
+        model_.check(sites_.sent_writes == sent, "an idle pair writes");
         model_.put(0, "last");
         sites_.pass_ms(3000);
-        model_.check(sites_.sent_writes - scanned == 1, "a write echoes");
+        model_.check(sites_.sent_writes == sent + 1,
+                     str_cat("a write causes ", sites_.sent_writes - sent, " requests"));
     }
 
     PairedSites sites_;
@@ -170,23 +172,36 @@ struct InjectedPairBug {
     uint64_t first_seed;  // One that has found it, which saves time.
 };
 
-TEST(SimTwoWay, the_generator_finds_each_injected_bug) {
-    constexpr InjectedPairBug kBugs[] = {
-        {"arrivals-echo", 1},         {"arrival-repeated", 1},          {"equal-objects-sent", 1},
-        {"last-arrival-wins", 1},     {"last-tags-win", 1},             {"sequence-by-clock", 1},
-        {"loser-dropped", 1},         {"delete-beats-write", 1},        {"conflict-unreported", 1},
-        {"old-write-displaces", 1},   {"restored-peer-unnoticed", 1},   {"expired-marker-unsent", 1},
-        {"removed-version-forgotten", 1}};
-    for (const InjectedPairBug& bug : kBugs) {
-        planted_fault = bug.name;
-        std::string violation;
-        uint64_t seed = bug.first_seed;
-        for (; seed < bug.first_seed + 200 && violation.empty(); ++seed) violation = PairRun(seed).run();
-        planted_fault.clear();
-        EXPECT_NE(violation, "") << bug.name;
-        testing::Test::RecordProperty(bug.name, str_cat("seed ", seed - 1, ": ", violation.substr(0, violation.find(','))));
-    }
+constexpr InjectedPairBug kInjectedPairBugs[] = {
+    {"arrivals-echo", 1},
+    {"arrival-repeated", 1},
+    {"equal-objects-sent", 1},
+    {"last-arrival-wins", 1},
+    {"last-tags-win", 1},
+    {"sequence-by-clock", 1},
+    {"loser-dropped", 1},
+    {"delete-beats-write", 1},
+    {"conflict-unreported", 1},
+    {"old-write-displaces", 1},
+    {"restored-peer-unnoticed", 1},
+    {"expired-marker-unsent", 1},
+    {"removed-version-forgotten", 1},
+};
+
+class SimTwoWayBug : public testing::TestWithParam<InjectedPairBug> {};
+
+TEST_P(SimTwoWayBug, is_found_by_the_generator) {
+    planted_fault = GetParam().name;
+    std::string violation;
+    const uint64_t first = pair_setting("SANDSTORE_TEST_PAIR_FROM", GetParam().first_seed);
+    uint64_t seed = first;
+    for (; seed < first + 200 && violation.empty(); ++seed) violation = PairRun(seed).run();
+    planted_fault.clear();
+    EXPECT_NE(violation, "") << GetParam().name;
+    RecordProperty(GetParam().name, str_cat("seed ", seed - 1, ": ", violation.substr(0, violation.find(','))));
 }
+
+INSTANTIATE_TEST_SUITE_P(Each, SimTwoWayBug, testing::ValuesIn(kInjectedPairBugs));
 
 }  // namespace
 }  // namespace sandstore::feed

@@ -64,8 +64,9 @@ void PairModel::tag(int site, const std::string& key) {
     if (versions.empty()) return;
     const PairedSites::Version& version = versions[sites_.dice.below(3) == 0 ? sites_.dice.below(versions.size()) : 0];
     if (version.etag.empty()) return;
-    sites_.request(site, str_cat("PUT /data/", key, "?tagging&versionId=", version.id),
-                   str_cat("<Tagging><TagSet><Tag><Key>n</Key><Value>", ++contents_, "</Value></Tag></TagSet></Tagging>"));
+    sites_.request(
+        site, str_cat("PUT /data/", key, "?tagging&versionId=", version.id),
+        str_cat("<Tagging><TagSet><Tag><Key>n</Key><Value>", ++contents_, "</Value></Tag></TagSet></Tagging>"));
 }
 
 void PairModel::delete_version(int site, const std::string& key, const PairedSites::Version& version) {
@@ -159,7 +160,9 @@ void PairModel::check_current(const std::string& key, const std::string& current
     }
     for (const std::string& name : known) {
         check(!writes_[name].follows.contains(current),
-              str_cat(present.contains(name) ? "a write does not follow one that it has seen: " : "an expired marker revives ", key));
+              str_cat(present.contains(name) ? "a write does not follow one that it has seen: "
+                                             : "an expired marker revives ",
+                      key));
         followed.insert(writes_[name].may_follow.begin(), writes_[name].may_follow.end());
     }
     size_t last_writes = 0, last_objects = 0;
@@ -179,7 +182,8 @@ void PairModel::check_converged() {
     for (const int site : {0, 1}) {
         for (const auto& listed : listings.at(site)) keys.insert(listed.first);
         const Json::Value status = sites_.status(site);
-        for (const Json::Value& conflict : status["latest_conflicts"]) listed_conflicts_.insert(conflict["key"].asString());
+        for (const Json::Value& conflict : status["latest_conflicts"])
+            listed_conflicts_.insert(conflict["key"].asString());
     }
     for (const std::string& key : keys) {
         const auto current = [&](int site) {

@@ -236,7 +236,8 @@ s3::Reply PairedSites::exchange(int site, const std::string& line, const std::st
     s3::Request request = s3::Request::parse(head.method, std::string(target), Fields(), "");
     request.headers["host"] = "s3.test";
     if (!body.empty()) request.headers["content-md5"] = base64_encode(s3::Hash().add(body).finish());
-    head.target = s3::sign(&request, body, {kPairKey, kPairSecret, "us-east-1"}, any_node(site).store.router().wall_us());
+    head.target =
+        s3::sign(&request, body, {kPairKey, kPairSecret, "us-east-1"}, any_node(site).store.router().wall_us());
     head.headers = request.headers;
     const auto result = std::make_shared<std::optional<ServiceResponse>>();
     deliver(site, std::move(head), body, [result](ServiceResponse response) { *result = std::move(response); });
@@ -267,7 +268,8 @@ PairedSites::Listing PairedSites::list(int site, int page_size) {
         const s3::Element page = request(site, str_cat("GET /data?versions&max-keys=", page_size, marker)).xml("");
         for (const s3::Element& entry : page.children) {
             if (entry.name != "Version" && entry.name != "DeleteMarker") continue;
-            listing[entry["Key"].text].push_back({entry["VersionId"].text, std::string(s3::unquoted(entry["ETag"].text))});
+            listing[entry["Key"].text].push_back(
+                {entry["VersionId"].text, std::string(s3::unquoted(entry["ETag"].text))});
         }
         if (!page["IsTruncated"].is_true()) return listing;
         marker = str_cat("&key-marker=", page["NextKeyMarker"].text,

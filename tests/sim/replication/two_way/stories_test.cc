@@ -93,6 +93,22 @@ TEST_F(SimTwoWayStory, a_backup_from_before_the_pairing_revives_nothing) {
     EXPECT_EQ(sites_.status(0)["conflicts"].asUInt64() + sites_.status(1)["conflicts"].asUInt64(), 0U);
 }
 
+TEST_F(SimTwoWayStory, a_restored_site_gets_an_expired_marker_without_any_command) {
+    pair();
+    model_.put(0, "key");
+    const PairModel::Backup backup = model_.back_up(0);
+    settle();
+    model_.remove(1, "key");
+    model_.expire(1, "key");
+    for (const char* bug : {"expired-marker-unsent", "restored-peer-unnoticed", ""}) {
+        planted_fault = bug;
+        model_.replace(0, &backup);
+        sites_.pass_ms(30'000);
+        EXPECT_EQ(exists(0, "key"), !planted_fault.empty()) << bug;
+        EXPECT_FALSE(exists(1, "key"));
+    }
+}
+
 TEST_F(SimTwoWayStory, a_one_way_rule_becomes_two_way_without_sending_its_objects_again) {
     for (const char* key : {"deleted", "kept", "replaced"}) model_.put(0, key);
     ASSERT_FALSE(sites_.command(0, "add", R"({"two_way": false})").isNull());
@@ -124,7 +140,9 @@ TEST_F(SimTwoWayStory, a_third_site_can_follow_but_not_join) {
     EXPECT_TRUE(sites_.command(0, "add", "{" + third + "}").isNull());
     EXPECT_NE(sites_.last_error.find("third site"), std::string::npos);
     ASSERT_FALSE(sites_.command(0, "add", "{" + third + R"(, "two_way": false})").isNull()) << sites_.last_error;
-    const std::string ring = R"({"name": "ring", "source": "s3://third", "url": "http://site-1.test/data", "two_way": false})";
+    sites_.pass_ms(7000);  // The other site learns of the new rule.
+    const std::string ring =
+        R"({"name": "ring", "source": "s3://third", "url": "http://site-1.test/data", "two_way": false})";
     EXPECT_TRUE(sites_.command(1, "add", ring).isNull());
     model_.put(1, "key");
     sites_.pass_ms(5000);
