@@ -110,7 +110,8 @@ def load(pair: Pair, bucket: str, number: int, seconds: int) -> dict[str, float]
 
             def note(key: str, into: "queue.Queue[tuple[str, float]]" = sampled) -> None:
                 into.put((key, time.monotonic()))
-            writers += [pool.submit(write, site, f"{bucket}/{number}-{index}/", range(first, puts, WRITERS), start, note)
+            path = f"{bucket}/{number}-{index}/"
+            writers += [pool.submit(write, site, path, range(first, puts, WRITERS), start, note)
                         for first in range(WRITERS)]
             reader = pair.sites[1 - index] if bucket == "paired" else site
             watchers.append(pool.submit(watch, reader, sampled, len(range(0, puts, SAMPLED_EVERY))))

@@ -99,7 +99,7 @@ class RemoteBucket {
     // As of the last probe. Below the feature level, a node of an earlier release may run the rule too, and the target
     // would take its replicas for clients' writes.
     bool uses_lineages() const { return uses_lineages_; }
-    // As of the last probe: the target is a Sandstore cluster, and ignores lineages because the key lacks the permission.
+    // As of the last probe: a Sandstore target ignores lineages, because the key lacks the permission.
     bool is_lineage_denied() const { return uses_lineages_ && is_lineage_denied_; }
     bool is_full() const { return site_.router.now_us() < full_until_us_; }
     // Whether the bucket was found missing since the last call. One that is created again has no replicas.

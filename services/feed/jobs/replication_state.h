@@ -79,7 +79,7 @@ struct ScanFindings {
     uint64_t extra = 0;    // Objects that only the target has, other than pending deletes.
     uint64_t skipped = 0;  // Names of a directory that cannot be objects.
     uint64_t omitted = 0;  // The skipped names that are regular files or directories.
-    // Of a pair: keys with different current versions and nothing to send, because a site has deleted a version for good.
+    // Of a pair: keys whose current versions stay different, because a site has deleted a version for good.
     uint64_t different = 0;
     // The directories that have extra objects, each with a final slash, or kAnyDirectory.
     std::vector<std::string> extra_directories = {};
