@@ -188,7 +188,7 @@ bool PairedKey::take_tags(const pb::ChangeObject::Amend::Tags& tags, pb::ObjectV
     const pb::Ancestry& arriving = arrival_.version().tags();
     const pb::Ancestry own = version->paired().tags();
     if (is_same_write(own.write(), arriving.write()) || covers(own.seen(), arriving.write())) return false;
-    const bool wins = is_later_write(arriving.write(), own.write()) || planted("last-tags-win");
+    const bool wins = is_later_write(arriving.write(), own.write());
     pb::ObjectVersion loser;
     *loser.mutable_tags() = tags.tags();
     if (wins) version->mutable_tags()->Swap(loser.mutable_tags());

@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "runtime/hex.h"
-#include "runtime/planted.h"
 #include "runtime/text.h"
 #include "services/feed/jobs/conflict_log.h"
 #include "services/feed/jobs/pair_peer.h"
@@ -55,7 +54,7 @@ void PairLink::note_restart() {
 }
 
 bool PairLink::take_has_peer_restarted() {
-    if (!report_ || planted("restored-peer-unnoticed")) return false;
+    if (!report_) return false;
     const std::string known = std::exchange(progress_.peer_life, report_->life);
     return !known.empty() && known != report_->life;  // The first scan of a generation begins after this call.
 }

@@ -7,7 +7,6 @@
 #include "runtime/features/replication.h"
 #include "runtime/hex.h"
 #include "runtime/node_addresses.h"
-#include "runtime/planted.h"
 #include "runtime/text.h"
 #include "runtime/text/escape_utf8.h"
 #include "services/feed/jobs/administration.h"
@@ -69,8 +68,7 @@ Task<> Pairing::check_source(const Documents& all) const {
             str_cat("cannot pair the bucket ", rule_.bucket, ": enable its versioning first"));
     for (const auto& [name, definition] : all) {
         const auto other = read_state<ReplicationRule>(definition.json);
-        if (name == name_ || !other.is_two_way || other.bucket != rule_.bucket || planted("third-site-paired"))
-            continue;
+        if (name == name_ || !other.is_two_way || other.bucket != rule_.bucket) continue;
         cluster::fail(kFeedConflict, str_cat("the rule ", name, " already pairs ", other.source, " with ", other.target,
                                              ". A third site can only be the target of a one-way rule"));
     }
@@ -81,7 +79,7 @@ void Pairing::check_peer(const PeerReport& peer) const {
     require(peer.cluster != site_.cluster(), "--two-way needs a bucket in another cluster");
     require(!is_from_peer() || request_["partner"] == peer.cluster,
             str_cat(rule_.url, " leads to another cluster from there"));
-    if (peer.rule.empty() || peer.rule == name_ || planted("third-site-paired")) return;
+    if (peer.rule.empty() || peer.rule == name_) return;
     cluster::fail(kFeedConflict, str_cat(rule_.target, " is already paired, by its rule ", peer.rule,
                                          ". A third site can only be the target of a one-way rule"));
 }

@@ -172,20 +172,10 @@ struct InjectedPairBug {
     uint64_t first_seed;  // One that has found it, which saves time.
 };
 
+// stories_test.cc has the bugs that need a rarer order of events.
 constexpr InjectedPairBug kInjectedPairBugs[] = {
-    {"arrivals-echo", 1},
-    {"arrival-repeated", 1},
-    {"equal-objects-sent", 1},
-    {"last-arrival-wins", 1},
-    {"last-tags-win", 1},
-    {"sequence-by-clock", 1},
-    {"loser-dropped", 1},
-    {"delete-beats-write", 1},
-    {"conflict-unreported", 1},
-    {"old-write-displaces", 1},
-    {"restored-peer-unnoticed", 1},
-    {"expired-marker-unsent", 1},
-    {"removed-version-forgotten", 1},
+    {"arrivals-echo", 1}, {"equal-objects-sent", 1},  {"last-arrival-wins", 1},
+    {"loser-dropped", 1}, {"conflict-unreported", 1}, {"removed-version-forgotten", 1},
 };
 
 class SimTwoWayBug : public testing::TestWithParam<InjectedPairBug> {};

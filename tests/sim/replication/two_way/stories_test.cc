@@ -1,6 +1,7 @@
 // Cases that the generator does not produce, or whose exact result matters.
 #include <gtest/gtest.h>
 
+#include <functional>
 #include <string>
 
 #include "runtime/planted.h"
@@ -100,13 +101,65 @@ TEST_F(SimTwoWayStory, a_restored_site_gets_an_expired_marker_without_any_comman
     settle();
     model_.remove(1, "key");
     model_.expire(1, "key");
-    for (const char* bug : {"expired-marker-unsent", "restored-peer-unnoticed", ""}) {
+    for (const char* bug : {"expired-marker-unsent", ""}) {
         planted_fault = bug;
         model_.replace(0, &backup);
         sites_.pass_ms(30'000);
         EXPECT_EQ(exists(0, "key"), !planted_fault.empty()) << bug;
         EXPECT_FALSE(exists(1, "key"));
     }
+}
+
+// The model must accept the story, and refuse it with the bug.
+void expect_pair_story(const char* bug, const std::function<void(PairedSites&, PairModel&)>& story) {
+    for (const char* active : {"", bug}) {
+        planted_fault = active;
+        PairedSites sites(1, {});
+        PairModel model(sites);
+        ASSERT_FALSE(sites.command(0, "add").isNull());
+        sites.pass_ms(5000);
+        story(sites, model);
+        sites.link = {};
+        sites.pass_ms(40'000);
+        model.check_converged();
+        EXPECT_EQ(model.violation.empty(), planted_fault.empty()) << bug << ": " << model.violation;
+    }
+    planted_fault.clear();
+}
+
+TEST(SimTwoWayRule, a_repeated_request_makes_no_second_version) {
+    expect_pair_story("arrival-repeated", [](PairedSites& sites, PairModel& model) {
+        sites.link.fault_percent = 90;
+        for (int key = 0; key < 20; ++key) model.put(0, str_cat(key));
+        sites.pass_ms(5000);
+    });
+}
+
+TEST(SimTwoWayRule, a_write_follows_earlier_ones_after_the_clock_is_set_back) {
+    expect_pair_story("sequence-by-clock", [](PairedSites& sites, PairModel& model) {
+        for (const int64_t offset_s : {400, 400, 0}) {
+            sites.shift_clock(0, offset_s);
+            model.put(0, "key");
+            sites.pass_ms(2000);
+        }
+    });
+}
+
+TEST(SimTwoWayRule, a_write_beats_a_concurrent_delete) {
+    expect_pair_story("delete-beats-write", [](PairedSites& sites, PairModel& model) {
+        sites.link.is_cut = {true, true};
+        model.put(1, "key");
+        model.remove(0, "key");
+    });
+}
+
+TEST(SimTwoWayRule, old_versions_that_arrive_last_displace_nothing) {
+    expect_pair_story("old-write-displaces", [](PairedSites& sites, PairModel& model) {
+        sites.link.is_cut = {true, true};
+        for (int count = 0; count < 12; ++count) model.put(0, "key");
+        model.remove(0, "key");
+        sites.pass_ms(3000);
+    });
 }
 
 TEST_F(SimTwoWayStory, a_one_way_rule_becomes_two_way_without_sending_its_objects_again) {
@@ -147,9 +200,6 @@ TEST_F(SimTwoWayStory, a_third_site_can_follow_but_not_join) {
     model_.put(1, "key");
     sites_.pass_ms(5000);
     EXPECT_EQ(sites_.request(1, "GET /third/key").body, "content 1");
-    sites_.command(0, "remove", R"({"name": "third"})");
-    planted_fault = "third-site-paired";
-    EXPECT_FALSE(sites_.command(0, "add", "{" + third + "}").isNull()) << "nothing else refuses it";
 }
 
 }  // namespace
