@@ -58,6 +58,7 @@ class KeyWalk {
 
     // This and the following return false when the walk ends.
     bool walk(uint64_t directory, const std::string& path) {
+        inodes_.note_listing(directory);
         const bool is_listed = !path.empty() && path >= from_ && has_marker(directory, path);
         if (is_listed && !add(inodes_.at(directory).parent, directory, path)) return false;
         std::string_view first = from_.starts_with(path) ? std::string_view(from_).substr(path.size()) : "";

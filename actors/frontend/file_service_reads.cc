@@ -177,6 +177,7 @@ void FileService::answer_query(pb::QueryResult* result, Payload payload, Pending
     ReadLeases::RecallIds recalls;
     if (leases_.has_recalls())
         recalls = leases_.blocking(scope_of(pending.query, *result), 0, result->has_read_lease() ? pending.session : 0);
+    result->clear_read_set();
     answer_after(std::move(recalls), pending.origin, code, message_of(std::move(*result), std::move(payload)), context);
 }
 
@@ -273,7 +274,14 @@ void FileService::answer_mutation(const Pending& pending, uint64_t index, Messag
     if (code == pb::STATUS_OK && changes_access) leases_.recall_all(context.now_us());
     if (code == pb::STATUS_OK && pending.leaves) leases_.remove_holder(pending.session);
     leases_.grant(pending.session, index, reply->mutable_mutation_result(), context.now_us());
-    answer_after(leases_.blocking(pending.scope, index, 0), pending.origin, code, std::move(reply), context);
+    ReadLeases::RecallIds recalls;
+    if (leases_.has_recalls()) {
+        RequestScope scope = pending.scope;
+        if (reply->mutation_result().has_read_set()) scope.narrow_to(reply->mutation_result().read_set());
+        recalls = leases_.blocking(scope, index, 0);
+    }
+    reply->mutable_mutation_result()->clear_read_set();
+    answer_after(std::move(recalls), pending.origin, code, std::move(reply), context);
     if (changes_access || pending.leaves) tend_leases(false, context);
 }
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "actors/fs/limits.h"
+#include "runtime/check.h"
 #include "runtime/planted.h"
 
 namespace sandstore {
@@ -15,8 +16,14 @@ constexpr uint64_t kHolderSilenceUs = 60'000'000;
 constexpr uint64_t kPermissionsKnownUs = 1'000'000;  // Longer than a node caches users and policies.
 constexpr size_t kContendedKeysMax = 100'000;
 constexpr size_t kLastChangesMax = 4096;
-constexpr size_t kOwnChangesMax = 64;    // Of one entry. After more, the mount drops its leases.
-constexpr size_t kOwnEntriesMax = 4096;  // Of one holder.
+constexpr size_t kOwnChangesMax = 64;      // Of one entry. After more, the mount drops its leases.
+constexpr size_t kOwnEntriesMax = 4096;    // Of one holder.
+constexpr size_t kRenewedAloneMax = 4096;  // Of one holder. After more, all its leases are renewed.
+// A recall is charged to its holder beyond the first of these times and up to the second, so that neither a near
+// mount nor one pause uses up the budget.
+constexpr uint64_t kUnchargedDelayUs = 5'000;
+constexpr uint64_t kChargedDelayMaxUs = 200'000;
+constexpr uint64_t kForgivenShare = 10;
 constexpr int kEpochBitsPerTerm = 24;
 constexpr uint64_t kUnlistedMounts = 0;  // As a session: those that set_mounts() has yet to name.
 
@@ -52,7 +59,7 @@ void ReadLeases::begin_term(uint64_t term) {
 void ReadLeases::await_earlier_leases(uint64_t until_us) {
     if (planted("new-leader-ignores-leases")) return;
     earlier_recall_ = next_recall_++;
-    recalls_[earlier_recall_] = {0, until_us, {}, {kUnlistedMounts}};
+    recalls_[earlier_recall_] = {.until_us = until_us, .sessions = {kUnlistedMounts}};
 }
 
 void ReadLeases::set_mounts(const pb::QueryResult& list) {
@@ -62,7 +69,7 @@ void ReadLeases::set_mounts(const pb::QueryResult& list) {
         const auto holder = holders_.find(mount.id());
         if (holder == holders_.end() || !holder->second.knows_epoch) recall->second.sessions.insert(mount.id());
     }
-    acknowledge(kUnlistedMounts, 0);
+    acknowledge(kUnlistedMounts, 0, 0);
 }
 
 void ReadLeases::recall_all(uint64_t now_us) {
@@ -84,7 +91,24 @@ void ReadLeases::recall_holders(const std::function<bool(const Holder&)>& is_aff
 
 // --- Holders ---------------------------------------------------------------------------------------------------------
 
+uint64_t ReadLeases::Holder::until_us_of(const LeaseKey& key) const {
+    const auto found = renewed.find(key);
+    return found == renewed.end() || planted("renewed-key-not-recalled") ? all_until_us
+                                                                         : std::max(all_until_us, found->second);
+}
+
+uint64_t ReadLeases::Holder::delay_us(uint64_t now_us) const {
+    return charged_delay_us - std::min(charged_delay_us, (now_us - charged_us) / kForgivenShare);
+}
+
+void ReadLeases::check_key_count() const {
+    size_t count = 0;
+    for (const auto& [session, holder] : holders_) count += holder.keys.size() + holder.conditions.size();
+    SANDSTORE_CHECK(count == key_count_, "key_count=", key_count_, " held=", count);
+}
+
 void ReadLeases::clear_keys(Holder& holder) {
+    SANDSTORE_CHECK(key_count_ >= holder.keys.size() + holder.conditions.size(), "key_count=", key_count_);
     key_count_ -= holder.keys.size() + holder.conditions.size();
     holder.keys.clear();
     holder.conditions.clear();
@@ -111,9 +135,9 @@ bool ReadLeases::take_request(uint64_t session, const pb::ReadLeaseRequest& requ
     if (request.epoch() != holder.epoch) return false;
     holder.knows_epoch = true;
     holder.heard_index = std::max(holder.heard_index, std::min(after_index, applied_index_));
-    acknowledge(session, holder.heard_index);
+    acknowledge(session, holder.heard_index, now_us);
     if (request.generation() > holder.generation) {
-        clear_keys(holder);
+        clear_keys(holder);  // apply_entry() would not recall a key whose inode is not in the filter.
         holder.generation = request.generation();
         holder.cached = {};
         holder.is_declared = false;
@@ -125,16 +149,27 @@ bool ReadLeases::take_request(uint64_t session, const pb::ReadLeaseRequest& requ
     return true;
 }
 
-void ReadLeases::acknowledge(uint64_t session, uint64_t index) {
+// Recalls that overlap are charged once. A recall of everything is not the holder's fault.
+void ReadLeases::charge(uint64_t session, const Recall& recall, uint64_t now_us) {
+    const auto found = holders_.find(session);
+    if (found == holders_.end() || recall.index == 0 || planted("slow-holder-renewed")) return;
+    Holder& holder = found->second;
+    const uint64_t from_us = std::max(recall.began_us + kUnchargedDelayUs, holder.charged_us);
+    if (now_us <= from_us) return;
+    holder.charged_delay_us = holder.delay_us(now_us) + std::min(now_us - from_us, kChargedDelayMaxUs);
+    holder.charged_us = now_us;
+}
+
+void ReadLeases::acknowledge(uint64_t session, uint64_t index, uint64_t now_us) {
     for (auto at = recalls_.begin(); at != recalls_.end();) {
         Recall& recall = at->second;
-        if (recall.index <= index) recall.sessions.erase(session);
+        if (recall.index <= index && recall.sessions.erase(session) > 0) charge(session, recall, now_us);
         at = recall.sessions.empty() ? recalls_.erase(at) : std::next(at);
     }
 }
 
 void ReadLeases::remove_holder(uint64_t session) {
-    acknowledge(session, UINT64_MAX);
+    acknowledge(session, UINT64_MAX, 0);
     if (auto holder = holders_.extract(session)) clear_keys(holder.mapped());
 }
 
@@ -143,14 +178,22 @@ bool ReadLeases::is_awaited(uint64_t session) const {
 }
 
 void ReadLeases::expire(uint64_t now_us) {
-    std::erase_if(recalls_, [now_us](const auto& recall) { return recall.second.until_us <= now_us; });
+    std::erase_if(recalls_, [this, now_us](const auto& entry) {
+        const Recall& recall = entry.second;
+        if (now_us < recall.until_us) return false;
+        for (const uint64_t session : recall.sessions) charge(session, recall, now_us);
+        return true;
+    });
     if (now_us < swept_us_ + kContendedUs) return;
     swept_us_ = now_us;
     std::erase_if(contended_, [now_us](const auto& key) { return key.second.last_us + kContendedUs <= now_us; });
     for (auto at = holders_.begin(); at != holders_.end();) {
-        const auto& [session, holder] = *at++;
-        if (holder.asked_us + kHolderSilenceUs <= now_us) remove_holder(session);
+        auto& [session, holder] = *at++;
+        std::erase_if(holder.renewed, [now_us](const auto& key) { return key.second <= now_us; });
+        // A holder that is removed gets no more recalls, so its leases must have ended.
+        if (holder.asked_us + kHolderSilenceUs <= now_us && holder.until_us <= now_us) remove_holder(session);
     }
+    check_key_count();
 }
 
 // --- Changes ---------------------------------------------------------------------------------------------------------
@@ -183,21 +226,25 @@ void ReadLeases::apply_entry(const pb::AppliedChanges::Entry& entry, uint64_t no
         if (change.permissions()) with_new_access.insert(change.inode());
         if (!change.name().empty()) keys.insert(listing_key(change.inode()));
     }
-    Recall recall{entry.index(), 0, {}, {}};
+    Recall recall{.index = entry.index(), .began_us = now_us};
+    // A new name changes only the size and times of its directory, which no path depends on.
+    const auto has_only_new_times = [&](const LeaseKey& key) {
+        return key.second.empty() && keys.contains(listing_key(key.first)) && !with_new_access.contains(key.first);
+    };
     for (const LeaseKey& key : keys) {
         last_changes_[key] = entry.index();
-        // A new name changes only the size and times of its directory, which no path depends on.
-        if (key.second.empty() && keys.contains(listing_key(key.first)) && !with_new_access.contains(key.first))
-            continue;
+        if (has_only_new_times(key)) continue;
         bool is_recalled = false;
         for (auto& [session, holder] : holders_) {
             if (session == entry.session_id() || !holder.cached.may_contain(key.first) || holder.keys.erase(key) == 0)
                 continue;
             --key_count_;
             is_recalled = true;
-            if (holder.until_us <= now_us) continue;  // The response that renews its leases also reports this change.
+            const uint64_t until_us = holder.until_us_of(key);
+            SANDSTORE_CHECK(until_us <= holder.until_us, "a lease of session ", session, " outlasts all its leases");
+            if (until_us <= now_us) continue;  // Invariant 2.
             holder.recalled_index = entry.index();
-            recall.until_us = std::max(recall.until_us, holder.until_us);
+            recall.until_us = std::max(recall.until_us, until_us);
             recall.sessions.insert(session);
         }
         note_change(key, entry.session_id(), is_recalled, now_us);
@@ -210,7 +257,10 @@ void ReadLeases::apply_entry(const pb::AppliedChanges::Entry& entry, uint64_t no
             changed.push_back(*key);
     }
     if (recall.sessions.empty() || planted("lease-not-recalled")) return;
-    for (const LeaseKey& key : keys) recall.inodes.insert(key.first);
+    for (const LeaseKey& key : keys) {
+        recall.inodes.insert(key.first);
+        if (!has_only_new_times(key)) recall.keys.insert(key);
+    }
     recalls_[next_recall_++] = std::move(recall);
 }
 
@@ -229,7 +279,9 @@ ReadLeases::RecallIds ReadLeases::blocking(const RequestScope& scope, uint64_t i
         const Recall& recall = entry.second;
         if (reader != 0 && recall.sessions.size() == 1 && recall.sessions.contains(reader)) continue;
         const auto is_changed = [&recall](uint64_t inode) { return recall.inodes.contains(inode); };
-        const bool is_revealed = scope.is_everything || std::ranges::any_of(scope.inodes, is_changed);
+        const auto is_recalled = [&recall](const LeaseKey& key) { return recall.keys.contains(key); };
+        const bool is_revealed = scope.is_everything || std::ranges::any_of(scope.inodes, is_changed) ||
+                                 std::ranges::any_of(scope.keys, is_recalled);
         if (recall.index == 0 ? !scope.is_empty()
                               : recall.index == index || (is_revealed && !planted("recalled-change-revealed")))
             found.push_back(entry.first);
@@ -276,17 +328,16 @@ void ReadLeases::begin_grant(uint64_t session, const Holder& holder, pb::ReadLea
     grant->set_awaited(is_awaited(session));
 }
 
-void ReadLeases::lease_answer(uint64_t session, Holder& holder, const pb::Query& query, pb::QueryResult* result,
-                              uint64_t now_us) {
+std::vector<LeaseKey> ReadLeases::lease_answer(uint64_t session, Holder& holder, const pb::Query& query,
+                                               pb::QueryResult* result, uint64_t now_us) {
     pb::ReadLeaseGrant* grant = result->mutable_read_lease();
-    const auto add = [&](const LeaseKey& key) {
-        lease(holder, key, is_contended(session, key, now_us), grant, now_us);
-    };
+    std::vector<LeaseKey> keys = keys_of_response(query, *result);
     // A directory is leased even if it is contended: the kernel checks its permissions without a lookup.
-    const auto add_inode = [&](const pb::Attributes& attributes) {
-        const LeaseKey key{attributes.inode(), ""};
-        attributes.type() == pb::FILE_TYPE_DIRECTORY ? lease(holder, key, false, grant, now_us) : add(key);
-    };
+    std::set<uint64_t> directories;
+    if (result->attributes().type() == pb::FILE_TYPE_DIRECTORY) directories.insert(result->attributes().inode());
+    for (const pb::DirectoryEntry& entry : result->entries()) {
+        if (entry.attributes().type() == pb::FILE_TYPE_DIRECTORY) directories.insert(entry.attributes().inode());
+    }
     const pb::At& at = query.has_stat() ? query.stat().at() : query.list_directory().at();
     if (at.path().size() > kNameBytesMax || result->lease_conditions().is_unleasable()) grant->set_granted(false);
     if (grant->granted()) {
@@ -295,13 +346,27 @@ void ReadLeases::lease_answer(uint64_t session, Holder& holder, const pb::Query&
         // Conditions alone can fill the table, while all keys are refused.
         if (holder.conditions.size() >= kKeysPerHolderMax) grant->set_full(true);
     }
-    if (result->status().code() == pb::STATUS_ENOENT) return add(listing_key(at.inode()));
-    add_inode(result->attributes());
-    if (!at.path().empty()) add({at.inode(), at.path()});
-    if (query.has_list_directory()) add(listing_key(at.inode()));
-    for (const pb::DirectoryEntry& entry : result->entries()) {
-        add({at.inode(), entry.name()});
-        add_inode(entry.attributes());
+    for (const LeaseKey& key : keys) {
+        const bool is_directory = key.second.empty() && directories.contains(key.first);
+        lease(holder, key, !is_directory && is_contended(session, key, now_us), grant, now_us);
+    }
+    return keys;
+}
+
+void ReadLeases::renew(Holder& holder, const pb::Query& query, const std::vector<LeaseKey>& answered,
+                       pb::ReadLeaseGrant* grant, uint64_t now_us) {
+    holder.until_us = now_us + kLeaseUs;
+    grant->set_duration_us(kLeaseUs);
+    const auto& in_use = query.read_lease().in_use().keys();
+    grant->set_is_partial(query.read_lease().has_in_use() && static_cast<size_t>(in_use.size()) <= kKeysInUseMax &&
+                          answered.size() <= kKeysInUseMax && holder.renewed.size() < kRenewedAloneMax);
+    if (!grant->is_partial()) {
+        holder.all_until_us = holder.until_us;
+        return holder.renewed.clear();
+    }
+    for (const LeaseKey& key : answered) holder.renewed[key] = holder.until_us;
+    for (const pb::Changes::Change& key : in_use) {
+        if (key.name().size() <= kNameBytesMax) holder.renewed[lease_key_of(key)] = holder.until_us;
     }
 }
 
@@ -318,11 +383,13 @@ bool ReadLeases::grant(uint64_t session, const pb::Query& query, pb::QueryResult
     if ((query.has_stat() || query.has_list_directory()) && (code == pb::STATUS_OK || code == pb::STATUS_ENOENT)) {
         grant->set_granted(is_current && !changes.unregistered() && changes.index() >= applied_index_ &&
                            now_us >= paused_until_us_);
-        lease_answer(session, holder, query, result, now_us);
+        const std::vector<LeaseKey> keys = lease_answer(session, holder, query, result, now_us);
         // A mount whose requests arrive, but not their responses, must delay writers only once.
-        if (grant->granted() && (holder.heard_index >= holder.recalled_index || planted("deaf-holder-renewed"))) {
-            holder.until_us = now_us + kLeaseUs;
-            grant->set_duration_us(kLeaseUs);
+        const bool is_listening = holder.heard_index >= holder.recalled_index || planted("deaf-holder-renewed");
+        if (grant->granted() && is_listening && holder.delay_us(now_us) <= kDelayBudgetUs) {
+            SANDSTORE_CHECK(changes.index() >= applied_index_, "a renewal at entry ", changes.index(),
+                            " misses the changes up to ", applied_index_);
+            renew(holder, query, keys, grant, now_us);
         }
     }
     // The result of an unanswered mutation may give the mount a new inode.

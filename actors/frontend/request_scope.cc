@@ -5,6 +5,7 @@
 
 #include "actors/fs/limits.h"
 #include "actors/fs/namespace.h"
+#include "runtime/planted.h"
 
 namespace sandstore {
 
@@ -35,17 +36,26 @@ RequestScope places_of(const google::protobuf::Message& request) {
 
 }  // namespace
 
+void RequestScope::narrow_to(const pb::ReadSet& reads) {
+    if (!is_everything || !can_narrow || planted("recall-holds-every-path")) return;
+    is_everything = false;
+    inodes.assign(reads.inodes().begin(), reads.inodes().end());
+    if (planted("path-reveals-change")) return inodes.clear();
+    for (const pb::Changes::Change& key : reads.passed()) keys.push_back(lease_key_of(key));
+}
+
 RequestScope scope_of(const pb::Mutation& mutation) {
-    if (mutation.has_change_file_object() || mutation.commit_extents().has_object() || mutation.has_evict_mount())
-        return {true, {}};
+    if (mutation.has_evict_mount()) return {.is_everything = true, .can_narrow = false};
+    if (mutation.has_change_file_object() || mutation.commit_extents().has_object()) return {.is_everything = true};
     return places_of(mutation);
 }
 
 RequestScope scope_of(const pb::Query& query, const pb::QueryResult& result) {
     if (query.stale()) return {};
-    if (query.has_read_file_objects() || !result.journal().records().empty()) return {true, {}};
-    RequestScope scope = places_of(query);
+    if (!result.journal().records().empty()) return {.is_everything = true, .can_narrow = false};
+    RequestScope scope = query.has_read_file_objects() ? RequestScope{.is_everything = true} : places_of(query);
     if (scope.is_empty()) return scope;
+    if (result.has_read_set()) scope.narrow_to(result.read_set());
     scope.inodes.push_back(result.attributes().inode());
     for (const pb::DirectoryEntry& entry : result.entries()) scope.inodes.push_back(entry.attributes().inode());
     return scope;

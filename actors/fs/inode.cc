@@ -1,5 +1,6 @@
 #include "actors/fs/inode.h"
 
+#include "actors/fs/read_recorder.h"
 #include "actors/state/state_hasher.h"
 #include "runtime/check.h"
 
@@ -68,7 +69,13 @@ void InodeTable::Edit::note_changes() const {
     const bool has_new_users = has_new_acl_ || inode_->uid != before_.uid || inode_->gid != before_.gid;
     note(StateChange::Kind::kPlain);
     if (has_new_users || inode_->mode != before_.mode) note(StateChange::Kind::kPermissions);
-    if (!inode_->is_directory()) return;
+    if (!inode_->is_directory()) {
+        const uint64_t common_bytes =
+            inode_->size == before_.size ? kAllBytesKept : std::min(inode_->size, before_.size);
+        if (const uint64_t kept_bytes = std::min(kept_bytes_, common_bytes); kept_bytes != kAllBytesKept)
+            table_->notes_.push_back({id_, {}, StateChange::Kind::kContent, kept_bytes});
+        return;
+    }
     if (has_new_users || (before_.mode & ~inode_->mode & kReadAndSearchBits) != 0) note(StateChange::Kind::kRestricted);
     if (inode_->parent != before_.parent) note(StateChange::Kind::kMoved);
 }
@@ -125,6 +132,7 @@ void InodeTable::set_wish(uint64_t id, uint32_t wish) {
 
 uint64_t InodeTable::find_entry(uint64_t directory, std::string_view name) const {
     const uint64_t* found = entries_.find(EntryView{directory, name});
+    if (recorder_ != nullptr) recorder_->note_name(directory, name, found == nullptr ? 0 : *found);
     return found == nullptr ? 0 : *found;
 }
 

@@ -118,6 +118,8 @@ struct EntryOrder {
     }
 };
 
+class ReadRecorder;
+
 class InodeTable {
  public:
     using Inodes = CowMap<uint64_t, Inode>;
@@ -134,6 +136,8 @@ class InodeTable {
         Edit& operator=(const Edit&) = delete;
         Inode* operator->() { return inode_; }
         void note_acl_change() { has_new_acl_ = true; }  // Of the access ACL, which is not stored in the inode.
+        // The file's bytes may differ from this offset on. A new size needs no such note.
+        void note_content_change(uint64_t offset) { kept_bytes_ = std::min(kept_bytes_, offset); }
 
      private:
         friend class InodeTable;
@@ -143,10 +147,14 @@ class InodeTable {
         uint64_t id_;
         Inode* inode_;
         Inode before_;
+        uint64_t kept_bytes_ = kAllBytesKept;
         bool has_new_acl_ = false;
     };
 
-    const Inode* find(uint64_t id) const { return inodes_.find(id); }
+    const Inode* find(uint64_t id) const {
+        if (recorder_ != nullptr) note_read(id);
+        return inodes_.find(id);
+    }
     const Inode& at(uint64_t id) const;  // It must be there; checked.
 
     uint64_t add(const Inode& inode);  // Its id: the first one is 1.
@@ -169,11 +177,14 @@ class InodeTable {
     // Calls visit(name, inode) for the names greater than `after`, in byte order, until it returns false.
     template <typename Visit>
     void for_each_entry(uint64_t directory, std::string_view after, Visit visit) const {
+        note_listing(directory);
         auto at = entries_.upper_bound(EntryView{directory, after});
         for (; at.valid() && at.key().directory == directory; at.next()) {
             if (!visit(at.key().name, at.value())) return;
         }
     }
+
+    void note_listing(uint64_t directory) const;  // For a ReadRecorder: the caller lists it through entries().
 
     // Requests the inodes of so many of these entries together, where each would otherwise be a cache miss of its own.
     void prefetch_children(uint64_t directory, std::string_view after, size_t count) const;
@@ -211,11 +222,13 @@ class InodeTable {
 
  private:
     friend class FileStateWriter;  // Recomputes the hash.
+    friend class ReadRecorder;
 
     static uint64_t hash_of(uint64_t id, const Inode& inode);
     static uint64_t hash_of_entry(uint64_t directory, std::string_view name, uint64_t inode);
     static uint64_t hash_of_wish(uint64_t id, uint32_t copies);
     uint32_t wish_of(uint64_t id) const;
+    void note_read(uint64_t inode) const;
 
     Inodes inodes_;
     Entries entries_;
@@ -227,6 +240,7 @@ class InodeTable {
     bool editing_ = false;
     bool noting_ = false;
     std::vector<StateChange> notes_;
+    mutable ReadRecorder* recorder_ = nullptr;  // Set during one operation. No part of the state.
 };
 
 }  // namespace sandstore

@@ -273,7 +273,8 @@ class Namespace {
     static Content content_of(const Inode& inode) {
         return {inode.content, inode.extents, inode.stored_bytes, inode.size};
     }
-    static void store(const Content& content, InodeTable::Edit& edit);
+    // `kept_bytes`: the file has the same bytes as before up to this offset.
+    static void store(const Content& content, InodeTable::Edit& edit, uint64_t kept_bytes = 0);
 
     Outcome locate(const pb::At& at, Located* located, AtEnd at_end = AtEnd::kStay) const;
     Outcome follow(uint64_t link, std::vector<std::string_view>* parts, size_t next, uint64_t* current,

@@ -400,7 +400,7 @@ bool Namespace::add_new_chunks(uint64_t id, RequestedExtents extents, uint32_t d
     // The file may have been linked or moved since the chunks were placed.
     const bool is_raised = protect_extents(id, extents, when);
     auto edit = inodes_.edit(id);
-    store(content, edit);
+    store(content, edit, kAllBytesKept);
     return is_raised;
 }
 

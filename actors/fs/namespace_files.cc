@@ -32,7 +32,8 @@ uint64_t Namespace::hash_of_detached(uint64_t id, uint64_t inode) {
     return StateHasher(StateHasher::Kind::kDetached).add(id).add(inode).value();
 }
 
-void Namespace::store(const Content& content, InodeTable::Edit& edit) {
+void Namespace::store(const Content& content, InodeTable::Edit& edit, uint64_t kept_bytes) {
+    edit.note_content_change(planted("overwrite-keeps-pages") ? kAllBytesKept : kept_bytes);
     edit->content = content.extents == 0 ? 0 : content.id;
     edit->extents = static_cast<uint32_t>(content.extents);
     edit->stored_bytes = content.stored_bytes;
@@ -226,7 +227,7 @@ Outcome Namespace::set_attributes(const pb::SetAttributes& request, const Occasi
         auto edit = inodes_.edit(inode);
         if (!request.was_read()) edit->touch(when.time_us);
         if (request.has_size()) {
-            store(content, edit);
+            store(content, edit, kAllBytesKept);
             edit->size = request.size();
             edit->touch_content(when.time_us);
         }
@@ -364,7 +365,7 @@ Outcome Namespace::commit_extents(const pb::CommitExtents& request, const Occasi
     for (const pb::Extent& extent : request.extents()) add_extent(id, base, extent, &content);
     if (place.inode == 0 || request.truncate() || request.extents_size() > 0) {
         auto edit = inodes_.edit(id);
-        store(content, edit);
+        store(content, edit, first_written);
         edit->size = new_size;
         edit->touch_content(when.time_us);
         if (request.has_mode()) edit->mode = static_cast<uint16_t>(request.mode());
@@ -466,7 +467,7 @@ Outcome Namespace::replace_extents(const pb::ReplaceExtents& request, const Occa
     is_raised = protect_extents(id, replacement, when) || is_raised;
     if (result != nullptr) result->set_raises_copies(is_raised);
     auto edit = inodes_.edit(id);
-    store(content, edit);
+    store(content, edit, kAllBytesKept);
     return {};
 }
 

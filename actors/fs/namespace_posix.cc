@@ -229,7 +229,7 @@ Outcome Namespace::change_range(const pb::ChangeRange& request, const Occasion& 
     }
     {
         auto edit = inodes_.edit(id);
-        store(content, edit);
+        store(content, edit, request.change() == pb::RANGE_RESERVE ? kAllBytesKept : request.offset());
         if (may_grow) edit->size = std::max(edit->size, end);
         edit->touch_content(when.time_us);
     }

@@ -300,7 +300,14 @@ void Permissions::keep_exported(pb::Changes* changes) {
 
 void Permissions::conceal(pb::Changes* changes) {
     for (pb::Changes::Change& change : *changes->mutable_changes()) {
-        if (change.name().empty()) continue;
+        if (change.name().empty()) {
+            // The nodes check a key's permission to read only when it reads, so the mount must not keep the content.
+            const Inode* inode = change.kept_bytes() == 0 ? nullptr : files_.inodes_.find(change.inode());
+            if (inode == nullptr || !inode->is_file()) continue;
+            const Reached file = reach(change.inode());
+            if (!file.is_reachable || !may(file, kRead).ok()) change.clear_kept_bytes();
+            continue;
+        }
         const Reached directory = files_.inodes_.find(change.inode()) == nullptr ? Reached() : reach(change.inode());
         if (directory.is_reachable && may(directory, kRead).ok()) continue;
         change.clear_name();

@@ -68,7 +68,7 @@ void RangeClone::replace(uint64_t id, uint64_t begin, uint64_t end, const std::v
         files->account(id, std::move(changes), &content);
     }
     auto edit = files->inodes_.edit(id);
-    Namespace::store(content, edit);
+    Namespace::store(content, edit, begin);
     edit->size = std::max(edit->size, end);
     edit->touch_content(when.time_us);
 }

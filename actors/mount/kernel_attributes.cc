@@ -58,7 +58,7 @@ uint64_t KernelAttributes::limit_directory(uint64_t inode, uint64_t remember_ms,
         swept_us_ = now_us;
     }
     leased_[inode] = now_us + left_us + kReplyDelayUs;
-    return std::min(remember_ms, left_us / 1000);
+    return std::min(remember_ms, (left_us - std::min(left_us, KernelNames::kLeaseMarginUs)) / 1000);
 }
 
 bool KernelAttributes::may_list(const pb::Attributes& attributes, const Context& context) const {
@@ -83,13 +83,16 @@ const pb::Attributes* KernelAttributes::last_of_directory(uint64_t inode) const 
 void KernelAttributes::drop(uint64_t inode, const Context& context) {
     leased_.erase(inode);
     KernelCache::Trust* trust = mount_.kernel.trust_of(inode);
-    if (trust != nullptr && std::exchange(trust->cached_until_us, 0) > context.now_us()) dropped_.push_back(inode);
+    if (trust == nullptr || std::exchange(trust->cached_until_us, 0) <= context.now_us()) return;
+    trust->confirmed_until_us = 0;
+    dropped_.push_back(inode);
 }
 
 void KernelAttributes::unsettle(uint64_t inode, const Context& context) {
     KernelCache::Trust* trust = mount_.kernel.trust_of(inode);
     if (trust == nullptr) return;
     trust->unsettled_until_us = KernelCache::Trust::kUntilGiven;
+    mount_.names.revoke(inode);  // A lookup is the first of the two fetches.
     // The kernel may not have processed an uncached reply yet, and would then ignore the next one. A path that starts
     // in the directory fetches only that one.
     if (const auto leased = leased_.find(inode); leased != leased_.end())
@@ -105,6 +108,7 @@ void KernelAttributes::send(Context& context) {
     if (std::exchange(drops_leased_, false)) {
         for (const auto& [inode, until_us] : std::exchange(leased_, {})) drop(inode, context);
     }
+    for (const uint64_t directory : mount_.names.take_closed()) drop(directory, context);
     if (dropped_.empty()) return;
     pb::ForgetCached request;
     request.mutable_attributes()->Add(dropped_.begin(), dropped_.end());

@@ -5,6 +5,7 @@
 
 #include "actors/fs/lease_key.h"
 #include "actors/fs/limits.h"
+#include "runtime/check.h"
 
 namespace sandstore {
 
@@ -71,6 +72,10 @@ void KernelCache::set_open(uint64_t inode, bool is_open) {
     erase_if_unused(inode);
 }
 
+void KernelCache::note_read(uint64_t inode) {
+    nodes_.at(inode).has_pages = true;
+}
+
 void KernelCache::release(uint64_t inode, uint64_t lookups) {
     const auto found = nodes_.find(inode);
     if (found == nodes_.end()) return;
@@ -88,7 +93,8 @@ void KernelCache::erase_if_unused(uint64_t inode) {
 void KernelCache::remove_entry(const EntryName& name) {
     const auto found = entries_.find(name);
     if (found == entries_.end()) return;
-    std::erase(nodes_.at(found->second).entries, found);
+    const size_t erased = std::erase(nodes_.at(found->second).entries, found);
+    SANDSTORE_CHECK(erased == 1, "inode ", found->second, " has an entry ", erased, " times");
     entries_.erase(found);
 }
 
@@ -164,12 +170,22 @@ void KernelCache::note_extended_attributes(uint64_t inode, bool may_have_some) {
     if (const auto found = nodes_.find(inode); found != nodes_.end()) found->second.is_plain = !may_have_some;
 }
 
-std::optional<pb::Attributes> KernelCache::removed_directory(uint64_t inode) const {
+bool KernelCache::may_have_pages(uint64_t inode) const {
     const auto found = nodes_.find(inode);
-    if (found == nodes_.end() || found->second.type != pb::FILE_TYPE_DIRECTORY) return std::nullopt;
+    return found != nodes_.end() && found->second.has_pages;
+}
+
+std::optional<pb::Attributes> KernelCache::removed_directory(uint64_t inode) const {
+    std::optional<pb::Attributes> attributes = last_attributes(inode);
+    return attributes && attributes->type() == pb::FILE_TYPE_DIRECTORY ? attributes : std::nullopt;
+}
+
+std::optional<pb::Attributes> KernelCache::last_attributes(uint64_t inode) const {
+    const auto found = nodes_.find(inode);
+    if (found == nodes_.end()) return std::nullopt;
     pb::Attributes attributes;
     attributes.set_inode(inode);
-    attributes.set_type(pb::FILE_TYPE_DIRECTORY);
+    attributes.set_type(found->second.type);
     attributes.set_mode(found->second.mode);
     attributes.set_uid(found->second.uid);
     attributes.set_gid(found->second.gid);
@@ -183,31 +199,38 @@ void KernelCache::enqueue(Invalidation::Kind kind, EntryName name) {
     ++queued_;
 }
 
-void KernelCache::invalidate_inode(uint64_t inode) {
+void KernelCache::note_change(uint64_t inode, Node& node, uint64_t kept_bytes) {
+    node.is_stale = true;
+    node.is_plain = false;
+    const bool has_incomplete = node.invalidation > completed_ || postponed_.contains(inode);
+    node.kept_bytes = has_incomplete ? std::min(node.kept_bytes, kept_bytes) : kept_bytes;
+}
+
+void KernelCache::invalidate_inode(uint64_t inode, uint64_t kept_bytes) {
     const auto found = nodes_.find(inode);
     if (found == nodes_.end()) return;
     Node& node = found->second;
-    node.is_stale = true;
-    node.is_plain = false;
+    note_change(inode, node, kept_bytes);
     if (node.invalidation > sent_ || node.type == pb::FILE_TYPE_DIRECTORY) return;
     enqueue(Invalidation::Kind::kDrop, {inode, ""});
     node.invalidation = queued_;
 }
 
-bool KernelCache::postpone_invalidation(uint64_t inode) {
+bool KernelCache::postpone_invalidation(uint64_t inode, uint64_t kept_bytes) {
     const auto found = nodes_.find(inode);
     if (found == nodes_.end()) return false;
-    found->second.is_stale = true;
-    found->second.is_plain = false;
+    note_change(inode, found->second, kept_bytes);
     return found->second.type != pb::FILE_TYPE_DIRECTORY && postponed_.insert(inode).second;
 }
 
 void KernelCache::end_postponement(uint64_t inode) {
-    if (postponed_.erase(inode) > 0) invalidate_inode(inode);
+    if (!postponed_.contains(inode)) return;
+    invalidate_inode(inode, UINT64_MAX);  // The node has the postponed offset.
+    postponed_.erase(inode);
 }
 
 void KernelCache::end_all_postponements() {
-    for (const uint64_t inode : std::exchange(postponed_, {})) invalidate_inode(inode);
+    while (!postponed_.empty()) end_postponement(*postponed_.begin());
 }
 
 uint64_t KernelCache::invalidate_entry(const EntryName& name) {
@@ -272,6 +295,8 @@ std::optional<pb::ForgetCached> KernelCache::take_batch() {
         switch (next.kind) {
             case Invalidation::Kind::kDrop:
                 fill_change(next.name, batch.add_changes());
+                if (const auto node = nodes_.find(next.name.first); next.name.second.empty() && node != nodes_.end())
+                    batch.mutable_changes()->rbegin()->set_kept_bytes(node->second.kept_bytes);
                 break;
             case Invalidation::Kind::kLookUp:
                 batch.add_look_up(next.name.second);
@@ -287,6 +312,8 @@ std::optional<pb::ForgetCached> KernelCache::take_batch() {
 }
 
 void KernelCache::acknowledge_batch() {
+    SANDSTORE_CHECK(is_batch_out_ && completed_ <= sent_ && sent_ + queue_.size() == queued_, "completed=", completed_,
+                    " sent=", sent_, " queued=", queued_, " waiting=", queue_.size());
     is_batch_out_ = false;
     completed_ = sent_;
 }
@@ -295,6 +322,12 @@ bool KernelCache::is_being_invalidated(uint64_t inode) const {
     const auto found = nodes_.find(inode);
     return everything_ > completed_ || postponed_.contains(inode) ||
            (found != nodes_.end() && found->second.invalidation > completed_);
+}
+
+uint64_t KernelCache::current_bytes(uint64_t inode) const {
+    if (!is_being_invalidated(inode)) return UINT64_MAX;
+    const auto found = nodes_.find(inode);
+    return everything_ > completed_ || found == nodes_.end() ? 0 : found->second.kept_bytes;
 }
 
 bool KernelCache::has_stale_attributes(uint64_t inode) const {
@@ -338,7 +371,9 @@ void KernelCache::restore(const SavedState& state) {
         node.mode = saved.mode();
         node.uid = saved.uid();
         node.gid = saved.gid();
-        node.trust = {saved.is_uncached() ? 0 : UINT64_MAX, 0, saved.is_uncached(), nullptr};
+        node.trust.cached_until_us = node.trust.confirmed_until_us = saved.is_uncached() ? 0 : UINT64_MAX;
+        node.trust.is_leased = saved.is_uncached();
+        node.has_pages = true;
         node.is_open = saved.is_open();
         node.is_stale = saved.is_stale();
         node.is_plain = saved.is_plain();

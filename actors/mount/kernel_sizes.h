@@ -19,6 +19,11 @@
 // 5. A step's own lookup is never held, and does not outdate its probe.
 // 6. A call that may hold a directory's lock is held for a limited time, since the step may be waiting for that lock.
 //
+// The kernel drops all pages of a file when a reply has another size. So that an append keeps those before it:
+//
+// 7. The size of a file that is not open on this mount is raised by a notification just before the reply, which
+//    keeps the pages. The one with the old end is dropped before the next open returns.
+//
 // All other held calls end at the mount's timeout, and a change of size ends when no call waits for it. A read whose
 // size cannot be set fails with ESTALE.
 #pragma once
@@ -71,6 +76,10 @@ class KernelSizes : public MountPart {
     void hold_lock(const Call& call, uint64_t inode, Context& context);
     // Answers a step's lookup of a file by its number. Returns false for other names.
     bool answer_step_lookup(const Call& call, const pb::At& at, Context& context);
+
+    // Rule 7. The first returns whether it applies to these attributes. The second then prepares their reply.
+    bool can_grow_with_pages(const pb::Attributes& attributes, const Context& context) const;
+    void keep_pages(const pb::Attributes& attributes, pb::KernelReply* reply, Context& context);
 
     uint64_t lowest_size(uint64_t inode) const;
     // Runs `next` when rule 4 has its bytes, and cannot give a new reader any from before its open.

@@ -1,4 +1,4 @@
-// Rules 3 and 4 of kernel_sizes.h: changing the size of a file that a program on this mount appends to.
+// Rules 3, 4 and 7 of kernel_sizes.h: changing the size of a file that is appended to.
 #include <algorithm>
 #include <utility>
 
@@ -57,6 +57,33 @@ void KernelSizes::answer_append(const Call& call, uint64_t inode, uint64_t offse
     drop(
         first, whole, [drop, answer, rest, last = page_of(end)](Context& turn) { drop(rest, last, answer, turn); },
         context);
+}
+
+// --- Appends by other clients
+
+// The notification makes the kernel ignore the reply, is not ordered with the kernel's own changes of the size, and
+// would wait for a read of the last page.
+bool KernelSizes::can_grow_with_pages(const pb::Attributes& attributes, const Context& context) const {
+    const uint64_t inode = attributes.inode();
+    if (!mount_.kernel.may_have_pages(inode) || (inode & kViewInode) != 0) return false;
+    const auto found = bounds_.find(inode);
+    if (found == bounds_.end() || attributes.size() <= found->second.latest || attributes.size() < found->second.high)
+        return false;
+    const File* file = mount_.files.find_file(inode);
+    const bool is_in_use = found->second.truncations > 0 || resizes_.contains(inode) ||
+                           (file != nullptr && (file->has_reader || file->writers > 0 || !file->is_clean()));
+    const bool has_new_permissions =
+        !mount_.kernel.has_permissions_of(attributes) || mount_.kernel_attributes.is_unsettled(inode, context);
+    // A caller that has seen the size of a rewritten file must not find its old pages.
+    const bool is_rewritten = mount_.kernel.current_bytes(inode) < found->second.latest;
+    return !is_in_use && !has_new_permissions && !is_rewritten;
+}
+
+void KernelSizes::keep_pages(const pb::Attributes& attributes, pb::KernelReply* reply, Context& context) {
+    if (!can_grow_with_pages(attributes, context)) return;
+    reply->set_offset(attributes.size());
+    mount_.kernel.invalidate_inode(attributes.inode(), bounds_.at(attributes.inode()).latest);
+    mount_.watch.send_invalidations(context);
 }
 
 // --- The inode lock

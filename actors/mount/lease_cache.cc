@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "actors/fs/limits.h"
+#include "runtime/check.h"
 
 namespace sandstore {
 
@@ -79,6 +80,9 @@ void LeaseCache::forget_with_listing(const EntryName& name) {
     const auto found = directories_.find(name.first);
     if (found == directories_.end()) return;
     Directory& directory = found->second;
+    SANDSTORE_CHECK(name_count_ >= directory.names.size() + directory.missing.size(), "names=", name_count_);
+    SANDSTORE_CHECK(directory.is_leased || directory.missing.empty(), "names are missing in directory ", name.first,
+                    " without a lease");
     name_count_ -= directory.missing.size() + directory.names.erase(name.second);
     directory.missing.clear();
     directory.listed_to.clear();
@@ -88,7 +92,8 @@ void LeaseCache::forget_with_listing(const EntryName& name) {
     directories_.erase(found);
 }
 
-void LeaseCache::forget_tree(uint64_t top) {
+std::vector<uint64_t> LeaseCache::forget_tree(uint64_t top) {
+    std::vector<uint64_t> directories;
     for (std::vector<uint64_t> left = {top}; !left.empty();) {
         const uint64_t inode = left.back();
         left.pop_back();
@@ -97,7 +102,9 @@ void LeaseCache::forget_tree(uint64_t top) {
         if (found == directories_.end()) continue;
         for (const auto& [name, child] : found->second.names) left.push_back(child);
         forget_with_listing({inode, ""});
+        directories.push_back(inode);
     }
+    return directories;
 }
 
 void LeaseCache::clear() {

@@ -8,6 +8,7 @@
 #include <set>
 #include <string>
 #include <unordered_map>
+#include <vector>
 
 #include "actors/mount/recent_changes.h"
 #include "messages/fs.pb.h"
@@ -40,21 +41,21 @@ class LeaseCache {
 
     void forget(uint64_t inode) { inodes_.erase(inode); }
     void forget_with_listing(const EntryName& name);  // And all missing names there. An empty name stands for all.
-    void forget_tree(uint64_t directory);
+    std::vector<uint64_t> forget_tree(uint64_t directory);  // Returns the directories in which it has forgotten names.
     void clear();
 
  private:
     struct Directory {
         std::map<std::string, uint64_t> names;  // That exist, or may exist (kUnknown).
         std::set<std::string> missing;
-        bool is_leased = false;
-        std::string listed_to;   // `names` has all up to here,
-        bool is_listed = false;  // or all.
+        bool is_leased = false;  // The mount has the lease on the listing. `missing` is empty without it.
+        std::string listed_to;   // `names` has every name up to this one.
+        bool is_listed = false;  // `names` has every name.
     };
 
-    std::unordered_map<uint64_t, Inode> inodes_;           // Never iterated,
-    std::unordered_map<uint64_t, Directory> directories_;  // like these.
-    size_t name_count_ = 0;
+    std::unordered_map<uint64_t, Inode> inodes_;           // Never iterated.
+    std::unordered_map<uint64_t, Directory> directories_;  // Never iterated.
+    size_t name_count_ = 0;                                // The entries of `names` and `missing` in all directories.
 };
 
 }  // namespace sandstore

@@ -1,8 +1,16 @@
 // The state of a MountActor. Each part owns its fields, and uses the others through their public functions.
+//
+// Invariants, apart from those that the parts state:
+// - Every call of the kernel is answered once (MountCalls), and only MountCalls::answer() gives the kernel a timeout.
+// - A query acknowledges the changes up to MountWatch::seen_index(). Before it is sent, these are gone from the
+//   mount's caches, and the kernel can use what it has of them only after another call (MountLeases::ask()).
+// - An open keeps cached pages only if no change up to its own stat has yet to drop them (MountFiles).
+// - Bytes that write(2) has accepted are dropped only when they are stored, or an error is noted for them (MountWrites).
 #pragma once
 
 #include "actors/mount/kernel_attributes.h"
 #include "actors/mount/kernel_cache.h"
+#include "actors/mount/kernel_names.h"
 #include "actors/mount/kernel_sizes.h"
 #include "actors/mount/mount_attributes.h"
 #include "actors/mount/mount_calls.h"
@@ -41,6 +49,7 @@ struct Mount {
     MountWatch watch{*this};
     MountLocks locks{*this};
     KernelAttributes kernel_attributes{*this};
+    KernelNames names{*this};
     OfflineRoot offline_root{*this};
     KernelSizes sizes{*this};
     MountHandover handover{*this};

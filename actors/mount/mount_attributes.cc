@@ -107,16 +107,17 @@ void MountAttributes::change(const Call& call, pb::Mutation mutation, Context& c
     if (made) mount_.calls.note_finding(call);
     // The kernel gets no attributes with the replies to the other changes.
     const bool has_attributes = made || mutation.has_set_attributes();
-    const auto changed = [this, call, made, has_attributes, truncates = mutation.set_attributes().has_size()](
-                             const Message& reply, Context& turn) {
+    const auto changed = [this, call, made, has_attributes, set = mutation.set_attributes()](const Message& reply,
+                                                                                             Context& turn) {
         const pb::Attributes& attributes = reply->mutation_result().attributes();
         const pb::Status status = status_of_answer(reply);
+        if (status.code() == pb::STATUS_ESTALE && change_removed_directory(call, set, turn)) return;
         if (status.code() != pb::STATUS_OK || attributes.inode() == 0 || !has_attributes)
             return mount_.calls.answer(call, status, turn);
         // on_changed() has cached the attributes if they are current.
         Call current = call;
         if (cached_attributes(attributes.inode(), turn) != nullptr) current.known.own = mount_.changes.now().own;
-        if (truncates) return mount_.lookups.send_attributes(current, attributes, nullptr, std::nullopt, turn);
+        if (set.has_size()) return mount_.lookups.send_attributes(current, attributes, nullptr, std::nullopt, turn);
         mount_.lookups.answer_attributes(current, attributes, made ? &*made : nullptr, turn);
     };
     const uint64_t inode = mutation.has_link_file() ? mutation.link_file().from().inode() : inode_changed_by(mutation);
@@ -124,6 +125,18 @@ void MountAttributes::change(const Call& call, pb::Mutation mutation, Context& c
         send_change(call, mutation, changed, turn);
     };
     mount_.writes.after_stored(inode, call, stored, context);
+}
+
+// A removed directory can still be open, or be a working directory. Only this kernel has it, with its mode and owner.
+bool MountAttributes::change_removed_directory(const Call& call, const pb::SetAttributes& set, Context& context) {
+    std::optional<pb::Attributes> removed = mount_.kernel.removed_directory(set.at().inode());
+    if (!removed || (removed->inode() & kViewInode) != 0) return false;
+    apply(set, &*removed);
+    mount_.kernel.add_attributes(*removed, false);
+    pb::KernelReply reply;
+    *reply.mutable_attributes() = std::move(*removed);
+    mount_.calls.answer(call, std::move(reply), context);
+    return true;
 }
 
 bool MountAttributes::expect_move(const Call& call, const pb::GetExtendedAttribute& query) {
@@ -258,6 +271,7 @@ void MountAttributes::on_changed(const Call& call, const pb::Mutation& mutation,
         mount_.kernel_attributes.send(context);
     }
     if (mutation.has_rename()) note_rename(mutation.rename());
+    if (mutation.has_rename()) mount_.names.note_renamed(call, mutation.rename(), context);
     if (mutation.has_remove_file() || mutation.has_remove_directory()) note_unlinked(entries.front());
     if (result.has_directory()) note_own_change(result.directory(), call.known, context);
     for (const EntryName& name : entries) {
@@ -287,6 +301,7 @@ void MountAttributes::note_unlinked(const EntryName& name) {
         attributes_.clear();  // Any of these files may have lost a link.
     }
     mount_.kernel.remove_entry(name);
+    mount_.names.note_removed(name);
 }
 
 void MountAttributes::note_resized(const pb::Mutation& mutation, const pb::Attributes& attributes) {

@@ -40,6 +40,7 @@ class MountAttributes : public MountPart {
     };
 
     void on_changed(const Call& call, const pb::Mutation& mutation, const Message& reply, Context& context);
+    bool change_removed_directory(const Call& call, const pb::SetAttributes& set, Context& context);
     void note_rename(const pb::Rename& rename);
     void note_kernel_size(const pb::Mutation& mutation, const Message& reply, Context& context);
     void mark_move(const Call& call, pb::Mutation* mutation);

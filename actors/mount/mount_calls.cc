@@ -1,8 +1,11 @@
 #include "actors/mount/mount_calls.h"
 
 #include <algorithm>
+#include <memory>
 
 #include "actors/mount/mount.h"
+#include "actors/mount/set_group_id.h"
+#include "runtime/check.h"
 #include "runtime/message_of.h"
 #include "runtime/planted.h"
 
@@ -57,7 +60,9 @@ void MountCalls::on_kernel_call(Message message, Context& context) {
     const Call call{request.call(),   reply_to(message),        request.uid(),    request.gid(),
                     request.umask(),  request.thread(),         request.handle(), mount_.changes.now(),
                     context.now_us(), request.operation_case(), request.is_own()};
-    calls_.emplace(call.number, call);
+    const bool is_new = calls_.emplace(call.number, call).second;
+    SANDSTORE_CHECK(is_new, "call ", call.number, " arrives twice");
+    mount_.names.note_call(request, context);
     next_call_ = std::max(next_call_, call.number + 1);
     const pb::At& asked = request.question().stat().at();
     if (request.question().has_stat()) stats_.emplace(call.number, name_of(asked));
@@ -74,6 +79,25 @@ void MountCalls::on_kernel_call(Message message, Context& context) {
 }
 
 void MountCalls::dispatch(const Call& call, Message message, Context& context) {
+    std::optional<pb::Mutation> first = clear_set_group_id(message->mutable_kernel_call(), mount_.kernel);
+    if (!first) return serve(call, std::move(message), context);
+    const uint64_t inode = inode_changed_by(*first);
+    const auto cleared = [this, call, inode, held = std::make_shared<Message>(std::move(message))](const Message& reply,
+                                                                                                   Context& turn) {
+        // The key of a user who does not own the file may change its content, but not its mode.
+        const pb::Status status = status_of_answer(reply);
+        if (status.code() != pb::STATUS_OK && status.code() != pb::STATUS_EPERM) return answer(call, status, turn);
+        mount_.kernel_attributes.drop(inode, turn);
+        mount_.kernel_attributes.send(turn);
+        serve(call, std::move(*held), turn);
+    };
+    const auto stored = [this, call, mutation = std::move(*first), cleared](Context& turn) {
+        mount_.attributes.send_change(call, mutation, cleared, turn);
+    };
+    mount_.writes.after_stored(inode, call, stored, context);
+}
+
+void MountCalls::serve(const Call& call, Message message, Context& context) {
     pb::KernelCall& request = *message->mutable_kernel_call();
     switch (request.operation_case()) {
         case pb::KernelCall::kChange:
@@ -113,11 +137,18 @@ void MountCalls::dispatch(const Call& call, Message message, Context& context) {
 }
 
 void MountCalls::answer(const Call& call, pb::KernelReply reply, Context& context, Payload bytes) {
-    if (calls_.erase(call.number) == 0) return;
+    if (has_ended(call)) return;
+    if (reply.attributes().type() == pb::FILE_TYPE_DIRECTORY) {
+        const auto asked = stats_.find(call.number);
+        const bool opens_path = asked != stats_.end() && asked->second.second.empty();
+        if (opens_path && mount_.names.holds_attributes(call, asked->second.first, context)) return;
+    }
+    calls_.erase(call.number);
     stalled_.erase(call.number);
     interrupted_.erase(call.number);
     stats_.erase(call.number);
     mount_.kernel_attributes.limit(call, &reply, context);
+    mount_.names.grant(call, &reply, context);
     if (finding_.erase(call.number) > 0) mount_.registration.acknowledge_removals(context);
     if (metrics_) {
         const auto* field = pb::KernelCall::descriptor()->FindFieldByNumber(call.kind);
@@ -133,6 +164,16 @@ void MountCalls::answer(const Call& call, const pb::Status& status, Context& con
     pb::KernelReply reply;
     *reply.mutable_status() = status;
     answer(call, std::move(reply), context);
+}
+
+std::vector<MountCall> MountCalls::lookups_before(uint64_t time_us) const {
+    std::vector<Call> lookups;
+    for (const auto& [number, name] : stats_) {
+        const auto call = calls_.find(number);
+        if (!name.second.empty() && call != calls_.end() && call->second.since_us < time_us)
+            lookups.push_back(call->second);
+    }
+    return lookups;
 }
 
 // --- Timeouts and signals --------------------------------------------------------------------------------------------

@@ -4,6 +4,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <vector>
 
 #include "actors/mount/mount_part.h"
 #include "runtime/metrics.h"
@@ -32,19 +33,21 @@ class MountCalls : public MountPart {
     bool is_interrupted(const Call& call) const { return interrupted_.contains(call.number); }
     size_t count() const { return calls_.size(); }
     uint64_t next_number() const { return next_call_; }
+    std::vector<Call> lookups_before(uint64_t time_us) const;  // The unanswered ones that began before this time.
     // The call may give the kernel an inode.
     void note_finding(const Call& call) { finding_.insert(call.number); }
     bool is_finding_before(uint64_t number) const { return !finding_.empty() && *finding_.begin() < number; }
 
  private:
+    void serve(const Call& call, Message message, Context& context);
     void check_stalled(Context& context);
     void interrupt(const pb::Interrupt& request, Context& context);
     void release_hidden(uint64_t number, Context& context);
 
     std::map<uint64_t, Call> calls_;  // Without an answer.
-    std::set<uint64_t> stalled_;      // Of these: see stall();
-    std::set<uint64_t> interrupted_;  // their threads got a fatal signal;
-    std::set<uint64_t> finding_;      // they may give the kernel an inode.
+    std::set<uint64_t> stalled_;      // Those of calls_ that have a timeout; see stall().
+    std::set<uint64_t> interrupted_;  // Those of calls_ whose threads got a fatal signal.
+    std::set<uint64_t> finding_;      // Those that may give the kernel an inode.
     uint64_t next_call_ = 1;          // Numbers of calls rise.
     // What the lookups and stats among the calls ask for.
     std::map<uint64_t, EntryName> stats_;

@@ -1,6 +1,8 @@
 #include "actors/mount/mount_files.h"
 
 #include <algorithm>
+#include <memory>
+#include <utility>
 
 #include "actors/mount/mount.h"
 #include "runtime/check.h"
@@ -12,6 +14,7 @@ namespace sandstore {
 namespace {
 
 constexpr int64_t kDayUs = int64_t{24} * 3600 * 1'000'000;
+constexpr uint64_t kDropWaitUs = 1'000'000;
 
 // Whether the mode alone allows the open. Returns nothing if that depends on what is not known here: the caller's
 // supplementary groups and capabilities, or an ACL.
@@ -84,6 +87,7 @@ void MountFiles::drop_handle(uint64_t handle, Context& context) {
     handles_.erase(handle);
     file.openers.erase(handle);
     if (--file.handles > 0) return;
+    SANDSTORE_CHECK(file.is_clean() && file.writers == 0, "inode ", inode, " is closed with bytes that are not stored");
     mount_.writes.keep_error(inode, file.error);
     mount_.reads.forget_ahead(file);
     files_.erase(inode);
@@ -145,13 +149,43 @@ void MountFiles::on_open_stat(const Call& call, uint64_t handle, const pb::OpenF
     if (mount_.changes.is_unchanged(attributes.inode(), call.known))
         mount_.attributes.cache_attributes(attributes, context);
     File& file = files_.at(request.inode());
+    if (!file.has_appender && keeps_first_pages(request.inode()))
+        return open_after_drop(call, handle, attributes, context);
     if (!file.has_appender || !(file.has_reader || request.read()))
         return finish_open(call, handle, attributes, std::nullopt, context);
+    open_beside_appender(call, handle, attributes, context);
+}
+
+void MountFiles::open_beside_appender(const Call& call, uint64_t handle, const pb::Attributes& attributes,
+                                      Context& context) {
     const auto prepared = [this, call, handle, attributes](Context& turn) {
         if (mount_.calls.has_ended(call)) return fail_open(call, handle, pb::Status(), turn);
         finish_open(call, handle, attributes, std::nullopt, turn);
     };
     mount_.sizes.prepare_open(call, attributes, handles_.at(handle).size_at_open, prepared, context);
+}
+
+// Whether an invalidation is on its way that drops only some pages. An open that overtakes it has to drop them all.
+bool MountFiles::keeps_first_pages(uint64_t inode) const {
+    const uint64_t current_bytes = mount_.kernel.current_bytes(inode);
+    return current_bytes != 0 && current_bytes != UINT64_MAX && mount_.kernel.may_have_pages(inode) &&
+           !mount_.kernel.is_postponed(inode);
+}
+
+// The wait has a limit, because an invalidation can be waiting for a read that waits for the cluster.
+void MountFiles::open_after_drop(const Call& call, uint64_t handle, const pb::Attributes& attributes,
+                                 Context& context) {
+    const auto is_waiting = std::make_shared<bool>(true);
+    const auto resume = [this, call, handle, attributes, is_waiting](bool is_dropped, Context& turn) {
+        if (!std::exchange(*is_waiting, false)) return;
+        if (mount_.calls.has_ended(call)) return fail_open(call, handle, pb::Status(), turn);
+        // An appender that has come since needs what prepare_open() does.
+        if (files_.at(attributes.inode()).has_appender) return open_beside_appender(call, handle, attributes, turn);
+        finish_open(call, handle, attributes, std::nullopt, turn, is_dropped);
+    };
+    mount_.requests.after(
+        kDropWaitUs, [resume](Context& turn) { resume(false, turn); }, context);
+    mount_.watch.after_queued([resume](Context& turn) { resume(true, turn); }, context);
 }
 
 void MountFiles::truncate_opened(const Call& call, uint64_t handle, const std::optional<EntryName>& name,
@@ -233,8 +267,9 @@ bool MountFiles::note_create_conflict(uint32_t thread, const std::string& name) 
 }
 
 // `name`: the reply also gives the kernel this entry.
+// `is_dropped`: the pages that had changed before the open are gone.
 void MountFiles::finish_open(const Call& call, uint64_t handle, const pb::Attributes& attributes,
-                             const std::optional<EntryName>& name, Context& context) {
+                             const std::optional<EntryName>& name, Context& context, bool is_dropped) {
     const uint64_t inode = attributes.inode();
     create_conflicts_.erase(call.thread);
     File& file = files_.at(inode);
@@ -249,8 +284,9 @@ void MountFiles::finish_open(const Call& call, uint64_t handle, const pb::Attrib
     reply.set_handle(handle);
     const bool is_in_view = (inode & kViewInode) != 0;
     const bool has_unplaced_appends = is_first_reader && file.has_appender && !file.is_clean();
-    reply.set_keep_pages((!is_in_view && !has_unplaced_appends && !mount_.kernel.is_being_invalidated(inode)) ||
-                         planted("open-keeps-old-pages"));
+    const bool has_old_pages = !is_dropped && mount_.kernel.current_bytes(inode) != UINT64_MAX;
+    reply.set_keep_pages((!is_in_view && !has_unplaced_appends && !has_old_pages) || planted("open-keeps-old-pages"));
+    if (reads) mount_.kernel.note_read(inode);
     if (name) {
         mount_.lookups.give_attributes(call, attributes, &*name, &reply);
     } else {

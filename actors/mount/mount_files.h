@@ -16,7 +16,7 @@ class MountFiles : public MountPart {
 
     void open(const Call& call, const pb::OpenFile& request, Context& context);
     void finish_open(const Call& call, uint64_t handle, const pb::Attributes& attributes,
-                     const std::optional<EntryName>& name, Context& context);
+                     const std::optional<EntryName>& name, Context& context, bool is_dropped = false);
     void close(const Call& call, const pb::CloseFile& request, Context& context);
     uint64_t make_handle(uint64_t inode, const pb::OpenFile& request, Context& context);
     File* find_file(uint64_t inode);
@@ -33,6 +33,9 @@ class MountFiles : public MountPart {
  private:
     void on_open_stat(const Call& call, uint64_t handle, const pb::OpenFile& request, const Message& reply,
                       Context& context);
+    bool keeps_first_pages(uint64_t inode) const;
+    void open_after_drop(const Call& call, uint64_t handle, const pb::Attributes& attributes, Context& context);
+    void open_beside_appender(const Call& call, uint64_t handle, const pb::Attributes& attributes, Context& context);
     void create(const Call& call, const pb::OpenFile& request, Context& context);
     void open_existing(const Call& call, const pb::OpenFile& request, Context& context);
     bool note_create_conflict(uint32_t thread, const std::string& name);

@@ -4,6 +4,7 @@
 
 #include "actors/fs/inode_filter.h"
 #include "actors/mount/mount.h"
+#include "runtime/check.h"
 #include "runtime/features/mounts.h"
 #include "runtime/message_of.h"
 #include "runtime/planted.h"
@@ -32,15 +33,13 @@ bool MountLeases::may_lease() const {
            !mount_.registration.is_leaving();
 }
 
-// The monotonic clock stands still while the machine is suspended. A step of the wall clock only ends the leases early.
-bool MountLeases::is_valid(const Context& context) const {
-    if (planted("lease-outlives-pause")) return until_us_ != 0;
-    return may_lease() && context.now_us() < until_us_ && context.wall_us() - from_wall_us_ < duration_us_;
+uint64_t MountLeases::use(const LeaseKey& key, const Context& context) {
+    return may_lease() && !is_busy(key) ? terms_.use(key, {context.now_us(), context.wall_us()}) : 0;
 }
 
-bool MountLeases::fill(uint64_t inode, pb::Attributes* attributes, const Context& context) const {
+bool MountLeases::fill(uint64_t inode, pb::Attributes* attributes, const Context& context) {
     const LeaseCache::Inode* cached = cache_.find(inode);
-    if (cached == nullptr || is_busy({inode, ""})) return false;
+    if (cached == nullptr || use({inode, ""}, context) == 0) return false;
     const pb::Attributes* current =
         cached->has_old_times ? mount_.attributes.cached_attributes(inode, context) : &cached->attributes;
     if (current != nullptr) *attributes = *current;
@@ -52,19 +51,24 @@ uint64_t MountLeases::inode_at(const EntryName& name) const {
     return inode == LeaseCache::kUnknown ? 0 : inode;
 }
 
-uint64_t MountLeases::time_left_us(uint64_t inode, const Context& context) const {
-    if (!is_valid(context) || cache_.find(inode) == nullptr || is_busy({inode, ""})) return 0;
-    return until_us_ - std::min(until_us_, context.now_us());
+uint64_t MountLeases::time_left_us(uint64_t inode, const Context& context) {
+    const uint64_t until_us = cache_.find(inode) == nullptr ? 0 : use({inode, ""}, context);
+    return until_us - std::min(until_us, context.now_us());
 }
 
-std::optional<pb::QueryResult> MountLeases::answer(const pb::Query& query, const Context& context) const {
-    if (!is_valid(context)) return std::nullopt;
+uint64_t MountLeases::use_entry(const EntryName& name, uint64_t inode, const Context& context) {
+    if (cache_.find(name) != inode || cache_.find(inode) == nullptr) return 0;
+    return std::min(use(name, context), use({inode, ""}, context));
+}
+
+std::optional<pb::QueryResult> MountLeases::answer(const pb::Query& query, const Context& context) {
     pb::QueryResult result;
     result.mutable_changes();  // The mount has caught up.
     if (query.has_list_directory()) {
         const uint64_t directory = query.list_directory().at().inode();
         const auto busy = busy_.upper_bound({directory, ""});
-        if ((busy != busy_.end() && busy->first == directory) || !cache_.list(query.list_directory(), &result))
+        if ((busy != busy_.end() && busy->first == directory) || !cache_.list(query.list_directory(), &result) ||
+            use(listing_key(directory), context) == 0)
             return std::nullopt;
         for (pb::DirectoryEntry& entry : *result.mutable_entries()) {
             if (!fill(entry.attributes().inode(), entry.mutable_attributes(), context)) return std::nullopt;
@@ -75,8 +79,10 @@ std::optional<pb::QueryResult> MountLeases::answer(const pb::Query& query, const
     const uint64_t inode = name.second.empty() ? name.first : cache_.find(name);
     if (is_busy(name) || inode == LeaseCache::kUnknown) return std::nullopt;
     if (inode == LeaseCache::kMissing) {
+        if (use(listing_key(name.first), context) == 0) return std::nullopt;
         *result.mutable_status() = make_status(pb::STATUS_ENOENT);
-    } else if (!fill(inode, result.mutable_attributes(), context)) {
+    } else if ((!name.second.empty() && use(name, context) == 0) ||
+               !fill(inode, result.mutable_attributes(), context)) {
         return std::nullopt;
     }
     return result;
@@ -86,13 +92,14 @@ std::optional<pb::QueryResult> MountLeases::answer(const pb::Query& query, const
 
 // A mount that caches nothing only tells a new leader so, with its watch. It does not rely on a leader that may let
 // leases outlast the permissions above them.
-void MountLeases::add_request(pb::Query* query) {
+void MountLeases::add_request(pb::Query* query, const Context& context) {
     const bool caches = mount_.settings.remember_ms() > 0 && mount_.watch.feature_level() >= feature::kLeaseConditions;
     if (!may_lease() || (!caches && !query->has_watch_changes())) return;
     if (cache_.size() >= kLeasedMax) begin_generation(generation_);
     pb::ReadLeaseRequest& request = *query->mutable_read_lease();
     request.set_epoch(epoch_);
     request.set_generation(generation_);
+    if (!query->has_watch_changes()) terms_.choose_renewal(&request, {context.now_us(), context.wall_us()});
     if (!query->has_watch_changes() || !caches || is_filtered_ || !barrier_ ||
         mount_.calls.is_finding_before(*barrier_))
         return;
@@ -102,7 +109,7 @@ void MountLeases::add_request(pb::Query* query) {
 
 void MountLeases::ask(pb::Query query, Then then, Context& context, uint64_t timeout_us) {
     const bool is_in_view = place_in_view(message_of(query).envelope()).has_value();
-    if (!is_in_view) add_request(&query);
+    if (!is_in_view) add_request(&query, context);
     mount_.kernel_attributes.send(context);  // The query acknowledges recalls.
     const uint64_t after_index = mount_.watch.seen_index();
     if (query.has_watch_changes()) {
@@ -133,7 +140,7 @@ void MountLeases::ask(pb::Query query, Then then, Context& context, uint64_t tim
 
 void MountLeases::begin_generation(uint64_t after) {
     generation_ = std::max(generation_, after) + 1;
-    until_us_ = 0;
+    terms_.end_all();
     barrier_.reset();
     has_declared_ = is_filtered_ = false;
     forget_all();
@@ -171,15 +178,27 @@ bool MountLeases::is_usable(const LeaseKey& key, const std::set<LeaseKey>& refus
     return key.second.empty() ? changes_.is_unchanged(key.first, known) : changes_.is_unchanged(key, known);
 }
 
+void MountLeases::take_renewal(const pb::Query& query, const Sent& sent, const pb::QueryResult& result) {
+    const pb::ReadLeaseGrant& grant = result.read_lease();
+    const uint64_t duration_us = grant.duration_us() * kReliedTenths / 10;
+    const LeaseTerms::Time from{sent.now_us, sent.wall_us};
+    if (!grant.is_partial()) terms_.renew_all(from, duration_us);
+    for (const LeaseKey& key : keys_of_response(query, result)) {
+        terms_.note_use(key);
+        if (grant.is_partial()) terms_.renew(key, from, duration_us);
+    }
+    if (!grant.is_partial()) return;
+    for (const pb::Changes::Change& key : query.read_lease().in_use().keys())
+        terms_.renew(lease_key_of(key), from, duration_us);
+}
+
 void MountLeases::take_answer(const pb::Query& query, const Sent& sent, const pb::QueryResult& result) {
     const pb::ReadLeaseGrant& grant = result.read_lease();
     if (sent.generation != generation_ || !grant.granted()) return;
-    // The leader counts from a later time.
-    if (const uint64_t duration_us = grant.duration_us() * kReliedTenths / 10; sent.now_us + duration_us > until_us_) {
-        until_us_ = sent.now_us + duration_us;
-        from_wall_us_ = sent.wall_us;
-        duration_us_ = duration_us;
-    }
+    // A renewal would otherwise revive keys that have changed while their leases were over.
+    SANDSTORE_CHECK(mount_.watch.seen_index() >= result.changes().index(), "leases are renewed at entry ",
+                    result.changes().index(), " but changes are known up to ", mount_.watch.seen_index());
+    take_renewal(query, sent, result);
     const std::set<LeaseKey> refused = refused_by(grant);
     const auto take = [&](const EntryName& name, const pb::Attributes& attributes) {
         if (is_usable({attributes.inode(), ""}, refused, sent.known)) cache_.set(attributes);
@@ -250,7 +269,11 @@ MountLeases::Then MountLeases::follow(const Message& request, Then then) {
 }
 
 void MountLeases::end_change(const OwnChange& change) {
-    for (const LeaseKey& key : change.keys) busy_.erase(busy_.find(key));
+    for (const LeaseKey& key : change.keys) {
+        const auto busy = busy_.find(key);
+        SANDSTORE_CHECK(busy != busy_.end(), "a change of inode ", key.first, " ends twice");
+        busy_.erase(busy);
+    }
 }
 
 void MountLeases::take_result(const OwnChange& change, const Sent& sent, const Message& reply) {
@@ -276,7 +299,11 @@ void MountLeases::take_result(const OwnChange& change, const Sent& sent, const M
 
     // The end of an inode is not among the changes.
     if (const auto& replaced = change.made ? change.made : change.removed; replaced && is_done)
-        forget_tree(inode_at(*replaced));
+        cache_.forget_tree(inode_at(*replaced));
+    // The kernel follows only the changes that it has asked for.
+    for (const LeaseKey& key : changed) {
+        if (!key.second.empty() && std::ranges::count(change.keys, key) == 0) mount_.names.revoke(key);
+    }
     changed.insert(change.keys.begin(), change.keys.end());
     for (auto key = changed.begin(); key != changed.end(); ++key) {
         if (planted("own-change-not-applied")) return;
@@ -314,11 +341,18 @@ void MountLeases::note(const LeaseKey& key, By by) {
 void MountLeases::forget(uint64_t inode) {
     changes_.add(inode, By::kOthers);
     cache_.forget(inode);
+    // The kernel has a file's attributes for longer than the lease, and only a lookup brings them up to date.
+    if (!mount_.kernel.may_be_directory(inode)) mount_.names.revoke(inode);
+}
+
+void MountLeases::forget_tree(uint64_t directory) {
+    for (const uint64_t below : cache_.forget_tree(directory)) mount_.names.revoke(EntryName(below, ""));
 }
 
 void MountLeases::forget(const EntryName& name) {
     changes_.add(name, By::kOthers);
     changes_.add(listing_key(name.first), By::kOthers);
+    mount_.names.revoke(name);
     if (planted("missing-name-cached") && inode_at(name) == 0) return;
     cache_.forget_with_listing(name);
 }
@@ -326,6 +360,7 @@ void MountLeases::forget(const EntryName& name) {
 void MountLeases::forget_all() {
     changes_.add_everything();
     cache_.clear();
+    mount_.names.revoke_all();
     mount_.kernel_attributes.drop_leased();
 }
 

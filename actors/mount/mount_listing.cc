@@ -106,13 +106,15 @@ void MountListing::give_entries(const Call& call, const pb::ListEntries& request
                                 !mount_.writes.is_dirty(inode);
         if (request.with_attributes() && is_current && reply.remember_ms() > 0 &&
             mount_.kernel_attributes.may_list(entry.attributes(), context) &&
-            !mount_.sizes.must_hold(entry.attributes())) {
+            !mount_.sizes.must_hold(entry.attributes()) &&
+            !mount_.sizes.can_grow_with_pages(entry.attributes(), context)) {
             mount_.kernel.add_entry(name, entry.attributes(), true);
             mount_.sizes.note_attributes(entry.attributes());
         } else {
             given.mutable_attributes()->set_links(0);
         }
     }
+    mount_.names.offer(call, {listing.inode, ""});
     mount_.calls.answer(call, std::move(reply), context);
 }
 

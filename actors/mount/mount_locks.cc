@@ -260,10 +260,20 @@ void MountLocks::await_grant(LockStep step, uint64_t waiting, Context& context) 
     }
 }
 
+// Earlier holders have stored their writes before they unlocked, and a write to a leased file is acknowledged only when
+// this mount has heard of it. Every open file counts, because a lock on one file often protects another.
+bool MountLocks::has_heard_of_open_files(const Context& context) {
+    constexpr size_t kCheckedFilesMax = 32;
+    const auto files = mount_.files.all();
+    const auto is_leased = [&](const auto& file) { return mount_.leases.time_left_us(file.first, context) != 0; };
+    return !files.empty() && files.size() <= kCheckedFilesMax && std::ranges::all_of(files, is_leased);
+}
+
 // The program continues when the kernel has dropped all that earlier holders changed.
 void MountLocks::on_lock_granted(const LockStep& step, uint64_t registration, uint64_t index, Context& context) {
     if (mount_.watch.seen_index() < index && !mount_.calls.has_ended(step.call) &&
-        registration == mount_.registration.epoch() && !planted("lock-without-catching-up")) {
+        registration == mount_.registration.epoch() && !has_heard_of_open_files(context) &&
+        !planted("lock-without-catching-up")) {
         const auto heard = [this, step, registration, index](const Message& reply, Context& turn) {
             const pb::Status status = status_of_answer(reply);
             if (status.code() != pb::STATUS_OK && !is_temporary(status)) mount_.calls.answer(step.call, status, turn);

@@ -76,6 +76,7 @@ class MountLocks : public MountPart {
     void request_lock(LockStep step, Context& context);
     void on_lock_reply(LockStep step, uint64_t registration, const Message& reply, Context& context);
     void await_grant(LockStep step, uint64_t waiting, Context& context);
+    bool has_heard_of_open_files(const Context& context);
     void on_lock_granted(const LockStep& step, uint64_t registration, uint64_t index, Context& context);
     void end_lock_step(const LockStep& step, Context& context);
     void undo_lock(const pb::Lock& lock);

@@ -32,7 +32,16 @@ void MountLookups::question(const Call& call, pb::Query query, Context& context)
         pb::KernelReply reply;
         *reply.mutable_status() = status_of_answer(result);
         if (result->has_query_result()) *reply.mutable_answer() = std::move(*result->mutable_query_result());
-        extended_.add(query, reply, call.known, call.since_us + mount_.settings.remember_ms() * 1000);
+        const bool lists = query.has_list_extended_attributes();
+        const uint64_t inode =
+            (lists ? query.list_extended_attributes().at() : query.get_extended_attribute().at()).inode();
+        if (reply.status().code() == pb::STATUS_ESTALE && (inode & kViewInode) == 0 &&
+            mount_.kernel.removed_directory(inode)) {
+            *reply.mutable_status() = make_status(lists ? pb::STATUS_OK : pb::STATUS_ENODATA);
+        } else if (!mount_.names.has_name(inode) || mount_.leases.time_left_us(inode, turn) != 0) {
+            // Without a lease, only a lookup would bring the next change before its use.
+            extended_.add(query, reply, call.known, call.since_us + mount_.settings.remember_ms() * 1000);
+        }
         mount_.calls.answer(call, std::move(reply), turn);
     };
     mount_.requests.ask(message_of(std::move(query)), answered, context);
@@ -213,6 +222,7 @@ void MountLookups::give_attributes(const Call& call, const pb::Attributes& attri
     if (is_current) reply->set_remember_ms(mount_.settings.remember_ms());
     if (name != nullptr) {
         mount_.kernel.add_entry(*name, given, is_current);
+        mount_.names.offer(call, *name);
     } else {
         mount_.kernel.add_attributes(given, is_current);
     }
@@ -236,8 +246,11 @@ void MountLookups::answer_attributes(const Call& call, const pb::Attributes& att
 void MountLookups::send_attributes(const Call& call, const pb::Attributes& attributes, const EntryName* name,
                                    std::optional<uint64_t> kernel_size, Context& context) {
     if (mount_.calls.has_ended(call)) return;
+    const bool is_lookup = name != nullptr && call.kind == pb::KernelCall::kQuestion;
+    if (is_lookup && mount_.names.holds_entry(call, *name, attributes, context)) return;
     pb::KernelReply reply;
     if (!kernel_size || !mount_.kernel.knows(attributes.inode())) {
+        if (call.kind == pb::KernelCall::kQuestion) mount_.sizes.keep_pages(attributes, &reply, context);
         give_attributes(call, attributes, name, &reply);
     } else if (call.kind == pb::KernelCall::kQuestion) {
         *reply.mutable_attributes() = attributes;

@@ -82,11 +82,11 @@ void MountWatch::invalidate_changed(const pb::Changes& changes, Context& context
             invalidate(EntryName(inode, change.name()), context);
         } else if (!mount_.kernel_attributes.is_unsettled(inode, context)) {
             mount_.kernel_attributes.drop(inode, context);
-            invalidate(inode, context);
+            invalidate(inode, context, change.kept_bytes());
         } else {  // Dropping the pages now could make the kernel ignore the new permissions.
             mount_.kernel_attributes.drop(inode, context);
-            forget(inode, context);
-            if (mount_.kernel.postpone_invalidation(inode)) postponed.push_back(inode);
+            forget(inode, change.kept_bytes(), context);
+            if (mount_.kernel.postpone_invalidation(inode, change.kept_bytes())) postponed.push_back(inode);
         }
     }
     if (postponed.empty()) return;
@@ -97,20 +97,20 @@ void MountWatch::invalidate_changed(const pb::Changes& changes, Context& context
     mount_.requests.after(KernelAttributes::kSettlingUs, due, context);
 }
 
-void MountWatch::invalidate(uint64_t inode, Context& context) {
-    forget(inode, context);
+void MountWatch::invalidate(uint64_t inode, Context& context, uint64_t kept_bytes) {
+    forget(inode, kept_bytes, context);
     if (mount_.kernel.may_be_directory(inode)) mount_.kernel_attributes.drop(inode, context);
-    mount_.kernel.invalidate_inode(inode);
+    mount_.kernel.invalidate_inode(inode, kept_bytes);
 }
 
-void MountWatch::forget(uint64_t inode, Context& context) {
+void MountWatch::forget(uint64_t inode, uint64_t kept_bytes, Context& context) {
     mount_.changes.add(inode, By::kOthers);
     mount_.leases.forget(inode);
     mount_.attributes.forget(inode);
     File* file = mount_.files.find_file(inode);
     if (file == nullptr) return;
-    mount_.reads.forget_ahead(*file);
-    file->changed_us = context.now_us();
+    if (kept_bytes != UINT64_MAX) mount_.reads.forget_ahead(*file);
+    file->changed_us = context.now_us();  // The same bytes may be in other chunks now.
 }
 
 void MountWatch::invalidate(const EntryName& name, Context& context) {
@@ -156,6 +156,10 @@ void MountWatch::end_batch(Context& context) {
 
 void MountWatch::after_invalidated(Next next, Context& context) {
     mount_.kernel.end_all_postponements();
+    after_queued(std::move(next), context);
+}
+
+void MountWatch::after_queued(Next next, Context& context) {
     if (mount_.kernel.completed() == mount_.kernel.queued()) return next(context);
     after_invalidated_.emplace_back(mount_.kernel.queued(), std::move(next));
     send_invalidations(context);

@@ -22,11 +22,12 @@ class MountWatch : public MountPart {
     void hear(uint64_t after_index, const pb::Changes& changes, Context& context);
     // The one path by which cached state is dropped: the kernel's pages, attributes and entries, this actor's
     // leases, attributes and read-ahead, and the client library's extents. send_invalidations() must follow.
-    void invalidate(uint64_t inode, Context& context);
+    void invalidate(uint64_t inode, Context& context, uint64_t kept_bytes = 0);  // See pb::Changes::Change.
     void invalidate(const EntryName& name, Context& context);
     void invalidate_everything(Context& context);
     void send_invalidations(Context& context);
     void after_invalidated(Next next, Context& context);
+    void after_queued(Next next, Context& context);  // The same, but postponed invalidations stay so.
 
     uint64_t seen_index() const { return seen_index_; }
     uint32_t feature_level() const { return feature_level_; }
@@ -37,7 +38,7 @@ class MountWatch : public MountPart {
     void restore(const SavedState& state);
 
  private:
-    void forget(uint64_t inode, Context& context);
+    void forget(uint64_t inode, uint64_t kept_bytes, Context& context);
     void invalidate_changed(const pb::Changes& changes, Context& context);
     void end_batch(Context& context);
     void find_moved_directory(Context& context);

@@ -10,6 +10,7 @@
 #include "actors/fs/moved_files.h"
 #include "actors/fs/permissions.h"
 #include "actors/fs/range_clone.h"
+#include "actors/fs/read_recorder.h"
 #include "actors/journal/subscriptions.h"
 #include "actors/root/blob_registry.h"
 #include "actors/root/cluster_dialect.h"
@@ -130,6 +131,7 @@ void FileState::go_on() {
 void FileState::begin_entry(uint64_t index) {
     SANDSTORE_CHECK(!is_unfinished(), "entry ", index - 1, " is not complete");
     moved_before_ = namespace_.extents_moved();
+    read_set_.clear();
     namespace_.set_index(index);
     groups_.begin_entry();
 }
@@ -291,7 +293,23 @@ bool FileState::perform_for_cluster(const pb::Mutation& mutation, const Occasion
     return true;
 }
 
+// A repeated mutation does not get here, so what its remembered result reveals stays unknown.
 Outcome FileState::perform(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) {
+    if (!is_watched() || mutation.has_lock_file() || mutation.has_keep_files() || mutation.has_change_blobs())
+        return perform_journaled(mutation, when, result);
+    const ReadRecorder recorder(namespace_.inodes());
+    const Outcome outcome = perform_journaled(mutation, when, result);
+    // A copy reads its tree in later steps.
+    const bool reads_tree = is_unfinished() || mutation.has_copy_tree() || mutation.has_snapshot_directory();
+    if (std::optional<pb::ReadSet> reads = recorder.read_set(); reads && !reads_tree) {
+        pb::MutationResult addition;
+        *addition.mutable_read_set() = std::move(*reads);
+        read_set_ = addition.SerializeAsString();
+    }
+    return outcome;
+}
+
+Outcome FileState::perform_journaled(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) {
     namespace_.journal_.is_full = when.journal_full;
     if (mutation.has_change_journal())
         return FileJournal(&namespace_).change(mutation.change_journal(), result->mutable_journal());
@@ -549,6 +567,15 @@ uint64_t FileState::answer(const pb::Query& query, pb::QueryResult* result) cons
     return kWorkOfCommand +
            static_cast<uint64_t>(result->entries_size() + result->extents_size() + result->chunks_size() +
                                  result->objects().entries_size() + result->journal().records_size());
+}
+
+// A mount's queries follow no paths.
+uint64_t FileState::answer_with_read_set(const pb::Query& query, pb::QueryResult* result) const {
+    if (!is_watched() || query.has_read_lease() || query.has_watch_changes()) return answer(query, result);
+    const ReadRecorder recorder(namespace_.inodes());
+    const uint64_t work = answer(query, result);
+    if (std::optional<pb::ReadSet> reads = recorder.read_set()) *result->mutable_read_set() = std::move(*reads);
+    return work;
 }
 
 void FileState::conceal(const pb::Query& query, pb::Changes* changes) const {

@@ -39,6 +39,8 @@ class FileState final : public SessionedState {
     bool is_watched() const override { return namespace_.open_files().has_clients(); }
     void note_changes(bool wanted) override { namespace_.note_changes(wanted); }
     std::vector<StateChange> take_changes() override { return namespace_.take_changes(); }
+    std::string take_read_set() override { return std::exchange(read_set_, {}); }
+    uint64_t answer_with_read_set(const pb::Query& query, pb::QueryResult* result) const override;
     void conceal(const pb::Query& query, pb::Changes* changes) const override;
     std::unique_ptr<StateWriter> freeze() const override;
     std::unique_ptr<StateWriter> freeze_for_export(bool oldest_format) const override;
@@ -80,6 +82,7 @@ class FileState final : public SessionedState {
     Outcome check(const pb::Mutation& mutation) const override;
     bool perform_for_cluster(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) override;
     Outcome perform(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) override;
+    Outcome perform_journaled(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result);
     Outcome perform_checked(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result);
     Outcome perform_guarded(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result);
     Outcome perform_allowed(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result);
@@ -114,6 +117,7 @@ class FileState final : public SessionedState {
     std::string leader_notes_;   // Not part of exports.
     uint64_t moved_before_ = 0;  // The entry under way. Not part of the state.
     uint32_t entry_level_ = 0;   // Likewise.
+    std::string read_set_;       // For take_read_set(). Not part of the state.
     // After avoid_damage(). Not part of the state.
     uint64_t careful_index_ = 0;  // This entry leaves out the cleanup that needs a lost page.
     uint64_t cleanup_after_us_ = 0;

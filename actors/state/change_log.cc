@@ -6,15 +6,22 @@
 #include <utility>
 
 #include "actors/state/change_feed.h"
+#include "runtime/check.h"
 
 namespace sandstore {
 
 void add_change(const StateChange& change, google::protobuf::RepeatedPtrField<pb::Changes::Change>* list) {
     if (change.kind == StateChange::Kind::kPermissions) list->rbegin()->set_permissions(true);
+    if (change.kind == StateChange::Kind::kContent) {
+        pb::Changes::Change& last = *list->rbegin();
+        SANDSTORE_CHECK(last.inode() == change.inode && last.name().empty(), "the content of inode ", change.inode,
+                        " has changed without the inode");
+        last.set_kept_bytes(std::min(last.kept_bytes(), change.kept_bytes));
+    }
     if (change.kind != StateChange::Kind::kPlain) return;
     pb::Changes::Change& added = *list->Add();
     added.set_inode(change.inode);
-    if (!change.name.empty()) added.set_name(change.name);
+    change.name.empty() ? added.set_kept_bytes(kAllBytesKept) : added.set_name(change.name);
 }
 
 void ChangeLog::note(bool wanted, uint64_t applied_index) {

@@ -12,6 +12,9 @@
 
 namespace sandstore {
 
+// As pb::Changes::Change::kept_bytes: neither the content nor the size has changed.
+inline constexpr uint64_t kAllBytesKept = UINT64_MAX;
+
 // An inode, or with a name an entry of a directory.
 struct StateChange {
     // The kinds other than kPlain follow a kPlain change of the same inode.
@@ -20,15 +23,18 @@ struct StateChange {
         kPermissions,  // Its mode, owner, group or access ACL has changed.
         kRestricted,   // It is a directory, and some user may have lost access to it.
         kMoved,        // It is a directory, and has a new parent.
+        kContent,      // Its bytes or its size have changed.
     };
 
     uint64_t inode = 0;
     std::string name;
     Kind kind = Kind::kPlain;
+    uint64_t kept_bytes = 0;  // Of kContent: the bytes before this offset are unchanged.
     auto operator<=>(const StateChange&) const = default;
 };
 
-// Appends a kPlain change to the list, or marks the last one for kPermissions. Clients are not told the other kinds.
+// Appends a kPlain change to the list, or marks the last one for kPermissions and kContent. Clients are not told the
+// other kinds.
 void add_change(const StateChange& change, google::protobuf::RepeatedPtrField<pb::Changes::Change>* list);
 
 class ChangeLog {

@@ -101,6 +101,12 @@ class ReplicatedState {
     virtual bool is_watched() const { return false; }  // By clients that remember what they were told.
     virtual void note_changes(bool) {}
     virtual std::vector<StateChange> take_changes() { return {}; }
+    // What the last command has read, as a serialized pb::MutationResult with only `read_set`. Empty: unknown.
+    virtual std::string take_read_set() { return {}; }
+    // As answer(), and fills in QueryResult.read_set where read leases may need it.
+    virtual uint64_t answer_with_read_set(const pb::Query& query, pb::QueryResult* result) const {
+        return answer(query, result);
+    }
     virtual void conceal(const pb::Query&, pb::Changes*) const {}  // What is none of the business of whoever asks.
     // Which groups there are beside the first one, as its state says: the entry that changed it last, and all of them.
     virtual uint64_t groups_epoch() const { return 0; }

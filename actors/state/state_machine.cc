@@ -191,6 +191,7 @@ void StateMachine::apply_entry(const Record& record, Context& context) {
     if (batch_->want_results) {
         pb::ApplyResult* added = batch_->applied.add_results();
         added->set_index(record.index);
+        result += state_->take_read_set();  // Concatenated messages are merged.
         added->set_result(std::move(result));
     }
     if (!state_->changed_key().empty()) load_.note(state_->changed_key());
@@ -333,7 +334,7 @@ uint64_t StateMachine::answer(Message& request, const ReplyTo& asker, Context& c
             context.reply(asker, std::move(reply));
             return ReplicatedState::kWorkOfCommand;
         }
-        const uint64_t work = state_->answer(request->query(), &result);
+        const uint64_t work = state_->answer_with_read_set(request->query(), &result);
         if (request->query().has_read_keyspace() || !result.mounts().empty())
             result.set_clock_age_us(context.now_us() - applied_at_us_);
         if (result.status().code() == pb::STATUS_OK) note_read(request->query(), context);

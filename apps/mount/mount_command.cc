@@ -34,7 +34,7 @@ DEFINE_string(mount_options, "",
 DEFINE_bool(mount_sloppy, false, "ignore unknown mount options instead of failing, as mount -s does");
 DEFINE_string(subdir, "", "directory of the cluster to mount, such as /projects/a; empty: the root");
 DEFINE_bool(mount_guard, true,
-            "after SIGTERM, keep the bare directory read-only until it is mounted again or `sandstore umount` is run");
+            "keep the directory below the mount read-only, also after a crash, until it is unmounted on purpose");
 DEFINE_bool(mount_takeover, false,
             "if the directory is mounted, replace that mount's process; open files and locks stay valid");
 DEFINE_string(mount_wait, "0", "how long to wait for an unreachable cluster before mounting; 0: only for --timeout");
@@ -210,7 +210,11 @@ int umount_command(int argc, char** argv) {
     const bool is_bare = getxattr(directory.c_str(), kFlushAttribute, nullptr, 0) < 0 && errno == EOPNOTSUPP;
     if (is_bare && MountGuard(directory).lift()) return 0;
     if (geteuid() == 0) {
-        if (umount2(directory.c_str(), 0) == 0) return 0;
+        if (umount2(directory.c_str(), 0) == 0) {
+            // The mount's process does this too, but only after this command has returned, and not if it is dead.
+            MountGuard(directory).lift();
+            return 0;
+        }
         std::fprintf(stderr, "sandstore umount: %s: %s\n", directory.c_str(), std::strerror(errno));
         return 1;
     }

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <linux/magic.h>
 #include <linux/openat2.h>
+#include <sys/file.h>
 #include <sys/ioctl.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
@@ -16,10 +17,12 @@
 #include <linux/fs.h>
 
 #include <array>
+#include <chrono>
 #include <cstdlib>
 #include <filesystem>
 #include <memory>
 #include <string_view>
+#include <thread>
 #include <vector>
 
 #include "apps/mount/mount_point.h"
@@ -70,6 +73,26 @@ MountGuard::MountGuard(const std::string& directory) {
     } else {
         close(found);
     }
+}
+
+// The journal of the file system below would commit the guard only some seconds later.
+bool MountGuard::place() const {
+    if (!change_tree(&MountGuard::place_here)) return false;
+    fsync(descriptor());
+    return true;
+}
+
+// The exclusive lock is held only for the moment of lifting, unless another program has taken it.
+void MountGuard::claim() const {
+    constexpr int kClaimAttemptsMax = 200;
+    for (int i = 0; descriptor() >= 0 && i < kClaimAttemptsMax && flock(descriptor(), LOCK_SH | LOCK_NB) != 0; ++i)
+        std::this_thread::sleep_for(std::chrono::milliseconds(10));
+}
+
+void MountGuard::lift_unless_claimed() const {
+    if (descriptor() < 0 || flock(descriptor(), LOCK_EX | LOCK_NB) != 0) return;
+    lift();
+    flock(descriptor(), LOCK_UN);
 }
 
 bool MountGuard::set_immutable(bool is_immutable) const {

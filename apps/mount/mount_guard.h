@@ -1,4 +1,4 @@
-// Keeps programs from writing into the directory below a mount while the mount is restarted.
+// Keeps programs from writing into the directory below a mount while the mount is missing, as after a power cut.
 //
 // A guarded directory is immutable (chattr +i) or, if this process may not do that, has no write permissions. An
 // extended attribute records the guard, so that any later process can lift it, and an administrator's own settings
@@ -22,9 +22,14 @@ class MountGuard {
     int descriptor() const { return directory_.number(); }  // -1: the object does nothing.
 
     // Returns whether the directory is guarded afterwards. A guard outlasts the object.
-    bool place() const { return change_tree(&MountGuard::place_here); }
+    bool place() const;
     // Returns whether it had a guard, and has none now.
     bool lift() const { return change_tree(&MountGuard::lift_here); }
+
+    // Declares that a mount relies on the guard, for as long as this descriptor or a copy of it is open.
+    void claim() const;
+    // As lift(), unless another mount has claimed the directory: the next one, or one in another mount namespace.
+    void lift_unless_claimed() const;
 
  private:
     bool change_tree(bool (MountGuard::*change)() const) const;

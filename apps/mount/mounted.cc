@@ -66,9 +66,10 @@ class Mounted {
         add_actors();
         if (std::string problem = is_live ? take_over() : mount(); !problem.empty())
             return is_live ? str_cat("cannot take over the mount on ", settings_.directory, ": ", problem) : problem;
-        // A process that is killed leaves a mount that refuses all calls, so only auto_unmount needs a guard before.
+        // After a power cut no code runs, so the guard is in place for as long as the mount is.
+        guard_->claim();
+        settings_.guards ? guard_->place() : guard_->lift();
         const bool auto_unmounts = std::ranges::count(settings_.options, "auto_unmount") > 0;
-        const bool guards_early = settings_.guards && auto_unmounts && guard_->place();
         // fusermount3 unmounts only if the connection has ended by the time that it notices the end of its socket.
         // Linux releases a dying process's descriptors from the highest down.
         if (auto_unmounts)
@@ -85,11 +86,9 @@ class Mounted {
                 return "";
             }
         }
-        if (const auto reason = runtime_.dispatcher().stop_reason()) {
-            guard_directory();
+        if (const auto reason = runtime_.dispatcher().stop_reason())
             return recording_ == nullptr ? *reason : str_cat(*reason, "; ", recording_->save(runtime_.dispatcher()));
-        }
-        if (guards_early && !is_terminated_) guard_->lift();
+        if (!keeps_guard_) guard_->lift_unless_claimed();
         guard_.reset();
         // The file system is gone; what was written to it is not.
         const pb::Status stored = wait_for(pb::ACTOR_MOUNT, message_of(pb::Drain()), kDrainUs);
@@ -197,8 +196,6 @@ class Mounted {
             if (settings_.guards && (was_dead || was_guarded)) guard_->place();
             return problem;
         }
-        below_dead_mount.lift();
-        guard_->lift();
         return "";
     }
 
@@ -350,15 +347,10 @@ class Mounted {
         logger_.write(LogLevel::kWarning, runtime_.dispatcher().wall_us(), "mount", text, {{"why", why}});
     }
 
-    void guard_directory() {
-        is_terminated_ = true;
-        if (settings_.guards && guard_ && door_->is_visible()) guard_->place();
-    }
-
     // A supervisor restarts a mount with SIGTERM, whereas Ctrl-C ends it on purpose.
     void on_signal(int number) {
         if (number == SIGHUP) return logger_.reopen_file(runtime_.dispatcher().wall_us());
-        if (number == SIGTERM) guard_directory();
+        if (number == SIGTERM && door_->is_visible()) keeps_guard_ = true;
         last_descriptor_ = FileDescriptor();
         door_->unmount();
     }
@@ -383,7 +375,7 @@ class Mounted {
     KernelDoor* door_ = nullptr;  // This and the next are the runtime's.
     s3::BucketView* view_ = nullptr;
     uint32_t generation_ = 0;
-    bool is_terminated_ = false;
+    bool keeps_guard_ = false;  // SIGTERM has ended the mount, so it is expected to return.
     bool was_admitted_ = false;
     bool unmounted_ = false;
     const ClientActor* client_ = nullptr;  // The runtime's.

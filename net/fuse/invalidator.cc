@@ -1,11 +1,15 @@
 #include "net/fuse/invalidator.h"
 
+#include <linux/fuse.h>
 #include <sys/eventfd.h>
 #include <sys/stat.h>
+#include <sys/uio.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <array>
 #include <cerrno>
+#include <cstdint>
 #include <cstring>
 #include <stdexcept>
 #include <utility>
@@ -15,6 +19,28 @@
 #include "runtime/text.h"
 
 namespace sandstore {
+
+namespace {
+
+// As fuse_lowlevel_notify_expire_entry(), whose signature differs between the releases of libfuse.
+void expire_entry(fuse_session* session, fuse_ino_t directory, const std::string& name) {
+    constexpr uint32_t kExpireOnly = 1;  // FUSE_EXPIRE_ONLY, which older headers lack.
+    struct {
+        uint64_t parent;
+        uint32_t name_bytes;
+        uint32_t flags;
+    } entry{directory, static_cast<uint32_t>(name.size()), kExpireOnly};
+    static_assert(sizeof(entry) == sizeof(fuse_notify_inval_entry_out));
+    fuse_out_header header{};
+    header.error = FUSE_NOTIFY_INVAL_ENTRY;
+    header.len = static_cast<uint32_t>(sizeof(header) + sizeof(entry) + name.size() + 1);
+    const std::array<iovec, 3> parts = {
+        {{&header, sizeof(header)}, {&entry, sizeof(entry)}, {const_cast<char*>(name.c_str()), name.size() + 1}}};
+    // ENOENT means that the kernel does not have the entry.
+    [[maybe_unused]] const ssize_t written = writev(fuse_session_fd(session), parts.data(), parts.size());
+}
+
+}  // namespace
 
 Invalidator::Invalidator(event_base* base, fuse_session* session, std::string directory, uint64_t root_inode)
     : session_(session),
@@ -80,10 +106,15 @@ void Invalidator::carry_out(const pb::ForgetCached& request) {
     for (const pb::Changes::Change& change : request.changes()) {
         if (is_skipping_) return;
         if (change.name().empty()) {
-            fuse_lowlevel_notify_inval_inode(session_, node_of(change), 0, 0);
+            // A negative offset drops only the attributes.
+            const off_t offset = change.kept_bytes() > INT64_MAX ? -1 : static_cast<off_t>(change.kept_bytes());
+            fuse_lowlevel_notify_inval_inode(session_, node_of(change), offset, 0);
         } else {
             fuse_lowlevel_notify_inval_entry(session_, node_of(change), change.name().data(), change.name().size());
         }
+    }
+    for (const pb::Changes::Change& entry : request.expired()) {
+        if (!is_skipping_) expire_entry(session_, node_of(entry), entry.name());
     }
     if (!request.look_up().empty() && !is_skipping_) look_up(request);
 }

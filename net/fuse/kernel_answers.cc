@@ -61,7 +61,8 @@ struct stat stat_of(const pb::Attributes& attributes) {
     return stat;
 }
 
-fuse_entry_param entry_of(fuse_req_t request, const pb::Attributes& attributes, const pb::KernelReply& reply) {
+fuse_entry_param entry_of(fuse_req_t request, const pb::Attributes& attributes, const pb::KernelReply& reply,
+                          uint32_t name_ms) {
     fuse_entry_param entry{};
     const KernelDoor& door = *static_cast<KernelDoor*>(fuse_req_userdata(request));
     const bool is_root = attributes.inode() == door.inode_of(FUSE_ROOT_ID);
@@ -69,7 +70,7 @@ fuse_entry_param entry_of(fuse_req_t request, const pb::Attributes& attributes, 
     entry.generation = is_root ? 0 : door.generation();
     entry.attr = stat_of(attributes);
     entry.attr_timeout = seconds_of(reply.remember_ms());
-    // No entry_timeout: a name that the kernel has cached would outlast the read lease of a paused mount.
+    entry.entry_timeout = seconds_of(name_ms);
     return entry;
 }
 
@@ -131,7 +132,7 @@ pb::Lock lock_of(fuse_ino_t inode, uint64_t owner, const struct flock& wanted) {
 
 void reply_entry(fuse_req_t request, const Message& answer) {
     const pb::KernelReply& reply = answer->kernel_reply();
-    const fuse_entry_param entry = entry_of(request, reply.attributes(), reply);
+    const fuse_entry_param entry = entry_of(request, reply.attributes(), reply, reply.name_ms());
     fuse_reply_entry(request, &entry);
 }
 
@@ -148,7 +149,7 @@ void reply_open(fuse_req_t request, const Message& answer) {
 
 void reply_create(fuse_req_t request, const Message& answer) {
     const pb::KernelReply& reply = answer->kernel_reply();
-    const fuse_entry_param entry = entry_of(request, reply.attributes(), reply);
+    const fuse_entry_param entry = entry_of(request, reply.attributes(), reply, reply.name_ms());
     const fuse_file_info info = info_of(reply);
     fuse_reply_create(request, &entry, &info);
 }
@@ -237,12 +238,13 @@ class ListingBuffer {
  public:
     ListingBuffer(fuse_req_t request, const Listed& listed) : request_(request), listed_(listed), bytes_(listed.size) {}
 
-    bool add(const char* name, const pb::Attributes& attributes, const pb::KernelReply& reply, uint64_t offset) {
+    bool add(const char* name, const pb::Attributes& attributes, const pb::KernelReply& reply, uint64_t offset,
+             uint32_t name_ms) {
         char* at = bytes_.data() + used_;
         const size_t left = bytes_.size() - used_;
         size_t needed = 0;
         if (listed_.with_attributes) {
-            fuse_entry_param entry = entry_of(request_, attributes, reply);
+            fuse_entry_param entry = entry_of(request_, attributes, reply, name_ms);
             if (attributes.links() == 0) entry.ino = 0;  // Only the name is told.
             needed = fuse_add_direntry_plus(request_, at, left, name, &entry, static_cast<off_t>(offset));
         } else {
@@ -271,11 +273,12 @@ void reply_listed(fuse_req_t request, const Listed& listed, const pb::KernelRepl
     own.set_type(pb::FILE_TYPE_DIRECTORY);
     bool room = true;
     for (uint64_t offset = listed.offset; offset < kOwnOffsets && room; ++offset) {
-        room = buffer.add(offset == 0 ? "." : "..", own, reply, offset + 1);
+        room = buffer.add(offset == 0 ? "." : "..", own, reply, offset + 1, 0);
     }
     for (int i = 0; room && i < reply.entries_size(); ++i) {
         const pb::DirectoryEntry& entry = reply.entries(i);
-        room = buffer.add(entry.name().c_str(), entry.attributes(), reply, reply.cookies(i) + kOwnOffsets);
+        room = buffer.add(entry.name().c_str(), entry.attributes(), reply, reply.cookies(i) + kOwnOffsets,
+                          i < reply.entry_name_ms_size() ? reply.entry_name_ms(i) : 0);
     }
     buffer.reply();
 }

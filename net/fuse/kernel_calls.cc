@@ -40,6 +40,13 @@ pb::KernelCall making_call_of(fuse_req_t request) {
     return call;
 }
 
+// Of a change that can clear the set-group-ID bit (actors/mount/set_group_id.h).
+void add_privileges(pb::KernelCall* call) {
+    if (call->uid() == 0) return;
+    if (auto privileges = privileges_of(static_cast<pid_t>(call->thread())))
+        *call->mutable_privileges() = std::move(*privileges);
+}
+
 // Names that the kernel gives are looked at already: it follows links itself.
 void fill_at(fuse_req_t request, fuse_ino_t inode, const char* name, pb::At* at) {
     at->set_inode(door_of(request).inode_of(inode));
@@ -124,6 +131,10 @@ void setattr(fuse_req_t request, fuse_ino_t inode, struct stat* wanted, int what
         set.set_modify_time_us(microseconds_of(wanted->st_mtim));
         set.set_modify_time_rest_ns(static_cast<uint32_t>(wanted->st_mtim.tv_nsec % 1000));
     }
+    // Before a write, the kernel asks for a change of nothing if it wants a bit cleared that it does not clear itself.
+    constexpr int kTimes = FUSE_SET_ATTR_ATIME | FUSE_SET_ATTR_MTIME;
+    const bool may_keep_bit = !set.has_mode() || (set.mode() & S_ISGID) != 0;
+    if (may_keep_bit && (set.has_size() || (what & kTimes) == 0)) add_privileges(&call);
     ask(request, std::move(call), reply_attributes);
 }
 
@@ -221,6 +232,7 @@ void open(fuse_req_t request, fuse_ino_t inode, fuse_file_info* info) {
     pb::KernelCall call = call_of(request);
     call.mutable_open()->set_inode(inode);
     fill_open(info->flags, call.mutable_open());
+    if (call.open().truncate()) add_privileges(&call);
     ask(request, std::move(call),
         [inode, appends = (info->flags & O_APPEND) != 0](fuse_req_t asked, const Message& answer) {
             if (appends) door_of(asked).append_offsets()[inode] = answer->kernel_reply().attributes().size();
@@ -315,6 +327,7 @@ void fallocate(fuse_req_t request, fuse_ino_t inode, int mode, off_t offset, off
             fuse_reply_err(request, EOPNOTSUPP);
             return;
     }
+    add_privileges(&call);
     ask(request, std::move(call), reply_nothing);
 }
 
@@ -355,7 +368,7 @@ void opendir(fuse_req_t request, fuse_ino_t inode, fuse_file_info*) {
 
 void list(fuse_req_t request, fuse_ino_t inode, size_t size, off_t offset, uint64_t handle, bool with_attributes) {
     const Listed listed{door_of(request).inode_of(inode), size, static_cast<uint64_t>(offset), with_attributes};
-    pb::KernelCall call;
+    pb::KernelCall call = call_of(request);
     *call.mutable_list() = entries_wanted(request, listed, handle);
     ask(request, std::move(call),
         [listed](fuse_req_t asked, const Message& answer) { reply_listed(asked, listed, answer->kernel_reply()); });
@@ -388,6 +401,7 @@ void setxattr(fuse_req_t request, fuse_ino_t inode, const char* name, const char
     set.set_value(std::string(value, size));
     set.set_create((flags & 1) != 0);   // XATTR_CREATE,
     set.set_replace((flags & 2) != 0);  // XATTR_REPLACE
+    if (set.name() == "system.posix_acl_access") add_privileges(&call);
     ask(request, std::move(call), reply_nothing);
 }
 

@@ -17,6 +17,7 @@
 
 #include <unistd.h>
 #include "net/fuse/kernel_calls.h"
+#include "net/fuse/system_calls.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
 
@@ -35,6 +36,18 @@ uint64_t device_at(const std::string& directory) {
     struct statx facts {};
     if (syscall(SYS_statx, AT_FDCWD, directory.c_str(), AT_STATX_DONT_SYNC | AT_NO_AUTOMOUNT, 0, &facts) != 0) return 0;
     return makedev(facts.stx_dev_major, facts.stx_dev_minor);
+}
+
+// libfuse 3.14 does not report the upper flags of FUSE_INIT, and older headers lack them.
+bool offers_expiry(std::string_view init_request) {
+    constexpr uint32_t kHasUpperFlags = 1U << 30;  // FUSE_INIT_EXT
+    constexpr uint32_t kHasExpireOnly = 1U << 3;   // FUSE_HAS_EXPIRE_ONLY
+    struct {
+        uint32_t major, minor, max_readahead, flags, upper_flags;
+    } init{};
+    if (init_request.size() < sizeof(fuse_in_header) + sizeof(init)) return false;
+    std::memcpy(&init, init_request.data() + sizeof(fuse_in_header), sizeof(init));
+    return (init.flags & kHasUpperFlags) != 0 && (init.upper_flags & kHasExpireOnly) != 0;
 }
 
 }  // namespace
@@ -121,15 +134,22 @@ uint64_t KernelDoor::ask(pb::KernelCall call, Payload bytes, Answer answer) {
     const uint64_t timeout_us = call.has_write_back() ? options_.write_back_us : kForEverUs;
     ++unanswered_;
     if (call.lock().wait()) lock_requests_.emplace(number, request_);
+    const bool may_get_timeout = call.question().has_stat() || call.has_open() || call.has_list() || call.has_change();
+    const uint32_t thread = may_get_timeout ? call.thread() : 0;
+    if (thread != 0) awaiting_timeouts_.insert(thread);
     const auto began = std::chrono::steady_clock::now();
     dispatcher_.ask(Address(pb::ACTOR_MOUNT), message_of(std::move(call), std::move(bytes)), timeout_us,
-                    [this, number, began, answer = std::move(answer)](Message reply) {
+                    [this, number, began, thread, answer = std::move(answer)](Message reply) {
                         --unanswered_;
                         lock_requests_.erase(number);
                         if (reply->has_kernel_reply()) show_owner(reply->mutable_kernel_reply());
                         if (reply->kernel_reply().forget_attributes())
                             drop_attributes(reply->kernel_reply().attributes().inode());
+                        if (const pb::KernelReply& given = reply->kernel_reply();
+                            given.has_attributes() && given.offset() != 0)
+                            raise_size(given.attributes().inode(), given.offset());
                         answer(std::move(reply));
+                        if (thread != 0) awaiting_timeouts_.erase(awaiting_timeouts_.find(thread));
                         if (interrupts_.end(number) && std::chrono::steady_clock::now() - began >= kLongCall)
                             let_caller_exit();
                     });
@@ -146,6 +166,31 @@ void KernelDoor::let_caller_exit() {
 // This does not block, unlike the invalidation of pages.
 void KernelDoor::drop_attributes(uint64_t inode) {
     fuse_lowlevel_notify_inval_inode(session_, inode == options_.root_inode ? FUSE_ROOT_ID : inode, -1, 0);
+}
+
+// The kernel raises the size only for a stored byte, so this makes one up and drops it again. Nobody has the file open,
+// so nobody sees the byte, and no page is locked for a call that this thread has to answer. If it fails, the reply sets
+// the size.
+void KernelDoor::raise_size(uint64_t inode, uint64_t size) {
+    char byte = 0;
+    fuse_bufvec stored{};
+    stored.count = 1;
+    stored.buf[0].size = 1;
+    stored.buf[0].mem = &byte;
+    const auto offset = static_cast<off_t>(size - 1);
+    fuse_lowlevel_notify_store(session_, inode, offset, &stored, FUSE_BUF_NO_SPLICE);
+    fuse_lowlevel_notify_inval_inode(session_, inode, offset, 0);
+}
+
+pb::KernelReply KernelDoor::probe_threads(const pb::ForgetCached& request) const {
+    pb::KernelReply reply;
+    for (const uint32_t thread : request.probed_threads()) {
+        pb::ThreadState& state = *reply.add_threads() = state_of(static_cast<pid_t>(thread));
+        // This request can overtake the MountActor's reply to the thread, which then still sleeps in its call.
+        if (state.activity() != pb::ThreadState::UNKNOWN && awaiting_timeouts_.contains(thread))
+            state.set_activity(pb::ThreadState::RUNNING);
+    }
+    return reply;
 }
 
 void KernelDoor::interrupt(uint64_t call, pid_t thread) {
@@ -168,6 +213,7 @@ uint64_t KernelDoor::inode_of(uint64_t node) const {
 void KernelDoor::begin() {
     traits_.set_root_inode(options_.root_inode);
     traits_.set_page_bytes(static_cast<uint32_t>(getpagesize()));
+    traits_.set_expires_names(offers_expiry(init_request_));
     pb::KernelCall call;
     *call.mutable_traits() = traits_;
     tell(std::move(call));
@@ -204,6 +250,10 @@ void KernelDoor::handle(Message message) {
     if (!message->forget_cached().attributes().empty()) {
         for (const uint64_t inode : message->forget_cached().attributes()) drop_attributes(inode);
         return;
+    }
+    if (!message->forget_cached().probed_threads().empty()) {
+        return dispatcher_.reply(reply_to(message), LocalAddress{pb::PORT_KERNEL},
+                                 message_of(probe_threads(message->forget_cached())));
     }
     if (message->forget_cached().has_step()) {
         return steps_->run(message->forget_cached().step(), [this, asker = reply_to(message)](pb::KernelReply reply) {

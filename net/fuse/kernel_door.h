@@ -13,6 +13,7 @@
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <unordered_set>
 #include <vector>
 
 #include "messages/handover.pb.h"
@@ -94,6 +95,8 @@ class KernelDoor final : public Port {
  private:
     void show_owner(pb::KernelReply* reply) const;
     void drop_attributes(uint64_t inode);
+    void raise_size(uint64_t inode, uint64_t size);
+    pb::KernelReply probe_threads(const pb::ForgetCached& request) const;
     void report_signal(uint64_t call, pb::Interrupt::Signal signal);
     void let_caller_exit();
     static void on_readable(int, short, void* self);
@@ -127,6 +130,8 @@ class KernelDoor final : public Port {
     std::map<uint64_t, std::string> lock_requests_;  // Unanswered ones that may wait, by the call's number.
     std::vector<std::string> inherited_requests_;    // The other process's, until resume().
     size_t unanswered_ = 0;
+    std::unordered_multiset<uint32_t>
+        awaiting_timeouts_;  // The threads of unanswered calls whose replies can have one.
 };
 
 }  // namespace sandstore

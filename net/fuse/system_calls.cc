@@ -1,9 +1,11 @@
 #include "net/fuse/system_calls.h"
 
+#include <linux/capability.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
 #include <array>
+#include <cerrno>
 #include <chrono>
 #include <csignal>
 #include <cstdint>
@@ -11,6 +13,7 @@
 #include <filesystem>
 #include <fstream>
 #include <map>
+#include <sstream>
 #include <string>
 #include <system_error>
 #include <thread>
@@ -102,6 +105,52 @@ std::optional<bool> has_fatal_signal(pid_t thread) {
     const uint64_t pending = (masks["SigPnd"] | masks["ShdPnd"]) & ~masks["SigBlk"] & ~masks["SigIgn"];
     if ((pending & ~masks["SigCgt"] & ~kSurvivedSignals) != 0) return true;
     return (pending & bit_of_signal(SIGINT)) != 0 && !may_test_for_file(thread);
+}
+
+std::optional<pb::KernelCall::Privileges> privileges_of(pid_t thread) {
+    if (!is_in_proc(thread)) return std::nullopt;
+    std::ifstream status(str_cat("/proc/", thread, "/status"));
+    pb::KernelCall::Privileges privileges;
+    for (std::string line; std::getline(status, line);) {
+        if (line.starts_with("Groups:")) {
+            std::istringstream groups(line.substr(line.find(':') + 1));
+            for (uint32_t group = 0; groups >> group;) privileges.add_groups(group);
+        } else if (line.starts_with("CapEff:")) {  // It follows the groups.
+            const uint64_t capabilities = std::strtoull(line.c_str() + line.find(':') + 1, nullptr, 16);
+            privileges.set_has_fsetid((capabilities >> CAP_FSETID & 1) != 0);
+            return privileges;
+        }
+    }
+    return std::nullopt;
+}
+
+// /proc/TID/stat has both values, but reading it waits for an execve(2), which may be waiting for this process.
+pb::ThreadState state_of(pid_t thread) {
+    pb::ThreadState state;
+    state.set_thread(static_cast<uint32_t>(thread));
+    if (!is_in_proc(thread)) return state;
+    std::ifstream status(str_cat("/proc/", thread, "/status"));
+    char letter = 0;
+    for (std::string line; letter == 0 && std::getline(status, line);) {  // "State:\tR (running)"
+        if (line.starts_with("State:")) std::istringstream(line.substr(line.find(':') + 1)) >> letter;
+    }
+    uint64_t cpu_ns = 0;
+    std::ifstream times(str_cat("/proc/", thread, "/schedstat"));
+    static const bool kHasTimes = [] {  // A kernel can be built without them, or report zeros.
+        uint64_t own_ns = 0;
+        std::ifstream("/proc/self/schedstat") >> own_ns;
+        return own_ns != 0;
+    }();
+    if (letter == 0 || !kHasTimes ||
+        !(times >> cpu_ns)) {  // With hidepid, /proc does not show the threads of other users.
+        if (kill(thread, 0) != 0 && errno == ESRCH) state.set_activity(pb::ThreadState::IDLE);
+        return state;
+    }
+    state.set_activity(letter == 'R'   ? pb::ThreadState::RUNNING
+                       : letter == 'D' ? pb::ThreadState::BLOCKED
+                                       : pb::ThreadState::IDLE);
+    state.set_user_cpu_ms(cpu_ns / 1'000'000);
+    return state;
 }
 
 bool has_no_shared_mapping(pid_t thread, ino_t inode) {

@@ -6,6 +6,8 @@
 
 #include <optional>
 
+#include "messages/mount.pb.h"
+
 namespace sandstore {
 
 // Returns true if the thread is in pwritev2(2) with RWF_NOAPPEND.
@@ -14,6 +16,12 @@ bool overrides_append(pid_t thread);
 // Returns true if the thread has a pending signal that will end its process. A handled SIGINT counts too, because users
 // end programs with it, except in stat(2) and access(2). Returns nothing if /proc does not tell.
 std::optional<bool> has_fatal_signal(pid_t thread);
+
+// Returns nothing if /proc does not tell.
+std::optional<pb::KernelCall::Privileges> privileges_of(pid_t thread);
+
+// The activity is UNKNOWN if /proc does not tell.
+pb::ThreadState state_of(pid_t thread);
 
 // Returns true if the thread's process has no shared mapping of a file with this inode number. Unlike the others, this
 // can wait for a request of that process, so the loop must not call it.

@@ -295,6 +295,9 @@ class Cluster:
             print(f"the cluster's folder is kept: {self.folder}")
         else:
             shutil.rmtree(self.folder, ignore_errors=True)
+            if os.path.exists(self.folder) and shutil.which("chattr"):  # A killed mount leaves its directory immutable.
+                run(["find", self.folder, "-xdev", "-type", "d", "-exec", "chattr", "-f", "-i", "{}", "+"])
+                shutil.rmtree(self.folder, ignore_errors=True)
 
     def node(self, node_id):
         return next(node for node in self.nodes if node.node_id == node_id)

@@ -19,6 +19,7 @@ from unittest import mock
 
 # isort: split
 from harness import PATIENCE_S, SANDSTORE, clean_environment, free_port, http_get, main, run, spawn, wait_until
+from mount_leases_test import pause
 from mount_sharing_test import handle_of
 from mount_test import MIB, MountTest, checked, close_what_is_gone, kill_mount
 
@@ -93,12 +94,28 @@ class DailyUse(OneNode):
         wait_until("it is gone", lambda: f" {self.point} " not in Path("/proc/mounts").read_text())
         self.assertRaises(PermissionError, stray.touch)
         for unmount in (lambda process: self.stop(process, signal.SIGINT),
-                        lambda _: checked("umount", self.point),
+                        lambda process: (checked("umount", self.point), process.wait(PATIENCE_S)),
+                        lambda _: checked(SANDSTORE, "umount", self.point),
+                        lambda process: (process.kill(), process.wait(), checked(SANDSTORE, "umount", self.point)),
                         lambda process: (self.stop(process), checked(SANDSTORE, "umount", self.point))):
             unmount(self.start_mount())
             stray.touch()
             stray.unlink()
         self.assertEqual(os.listxattr(self.point), [])
+
+    def test_the_guard_outlasts_a_power_cut(self):
+        """No code of the mount runs, and the file system is gone."""
+        first = self.start_mount()
+        pause(first)
+        checked("umount", "-l", "-c", self.point)
+        self.assertRaises(PermissionError, (self.point / "stray").touch)
+        second = self.start_mount()
+        first.send_signal(signal.SIGCONT)  # It finds itself unmounted, and must leave the guard to the second.
+        first.wait(PATIENCE_S)
+        second.kill()
+        second.wait()
+        checked("umount", "-l", "-c", self.point)
+        self.assertRaises(PermissionError, (self.point / "stray").touch)
 
     def test_hidden_subdirectories_are_guarded_too(self):
         hidden = self.point / "data" / "logs"

@@ -74,6 +74,8 @@ std::string MountRun::run(int scenarios, Scenario only) {
                                               &MountRun::leased_tree,
                                               &MountRun::leased_across_terms,
                                               &MountRun::revealed_change,
+                                              &MountRun::late_reply,
+                                              &MountRun::late_directory,
                                               &MountRun::closed_to_the_key,
                                               &MountRun::closed_to_a_local_user,
                                               &MountRun::signal_in_a_pause,

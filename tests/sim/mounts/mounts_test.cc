@@ -78,6 +78,26 @@ TEST(SimMounts, leases_cost_readers_and_writers_little_unless_a_bug_is_injected)
     planted_fault.clear();
 }
 
+TEST(SimMounts, a_late_reply_revives_no_name) {
+    const uint64_t first = number_from_environment("SANDSTORE_MOUNT_FIRST_SEED", 1);
+    for (uint64_t seed = first; seed < first + number_from_environment("SANDSTORE_MOUNT_SEEDS", 20) / 5; ++seed) {
+        EXPECT_EQ(MountRun(seed).run(kScenariosPerSeed / 2, &MountRun::late_reply), "") << "seed " << seed;
+        EXPECT_EQ(MountRun(seed).run(2, &MountRun::late_directory), "") << "seed " << seed;
+    }
+}
+
+TEST(SimMounts, a_slow_mount_costs_only_itself_unless_a_bug_is_injected) {
+    for (const auto scenario : {&MountRun::cached_names, &MountRun::unused_keys, &MountRun::unrelated_paths})
+        EXPECT_EQ(MountRun(1).run_without_faults(scenario), "");
+    planted_fault = "unused-keys-renewed";
+    EXPECT_EQ(MountRun(1).run_without_faults(&MountRun::unused_keys), "a key that is not in use delayed a writer");
+    planted_fault = "recall-holds-every-path";
+    EXPECT_EQ(MountRun(1).run_without_faults(&MountRun::unrelated_paths), "a recall held an unrelated path");
+    planted_fault = "path-reveals-change";
+    EXPECT_EQ(MountRun(1).run_without_faults(&MountRun::unrelated_paths), "a path revealed a recalled change");
+    planted_fault.clear();
+}
+
 TEST(SimMounts, async_close_loses_no_update_under_a_lock_file) {
     EXPECT_EQ(MountRun(1, true).run(kScenariosPerSeed, &MountRun::paused_lock_holder), "");
 }
@@ -128,6 +148,14 @@ constexpr InjectedBug kInjectedBugs[] = {
     {"missing-name-cached", &MountRun::close_to_open, "close-to-open: opening"},
     {"open-without-catching-up", &MountRun::leased_across_terms, "close-to-open: the content"},
     {"open-keeps-old-pages", &MountRun::close_to_open, "close-to-open: the content"},
+    {"overwrite-keeps-pages", &MountRun::close_to_open, "close-to-open: the content"},
+    {"kernel-keeps-name", &MountRun::leased_tree, "close-to-open"},
+    {"reply-trusted-at-once", &MountRun::late_reply, "a late reply revived"},
+    {"late-name-trusted", &MountRun::late_reply, "a late reply revived"},
+    {"two-timeouts-unconfirmed", &MountRun::late_reply, "a late reply revived"},
+    {"unconfirmed-name-expired", &MountRun::late_reply, "a late reply revived"},
+    {"unconfirmed-directory-guards", &MountRun::late_directory, "a late reply revived"},
+    {"renewed-key-not-recalled", &MountRun::leased_tree, "close-to-open"},
     {"lease-not-recalled", &MountRun::leased_tree, "close-to-open"},
     {"lease-conditions-ignored", &MountRun::closed_to_the_key, "stayed readable"},
     {"kernel-outlasts-lease", &MountRun::closed_to_a_local_user, "stayed readable"},

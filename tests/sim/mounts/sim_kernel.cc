@@ -28,7 +28,11 @@ void fill_at(const std::pair<uint64_t, std::string>& name, pb::At* at) {
 }  // namespace
 
 SimKernel::SimKernel(SimCluster& cluster, std::string id, uint64_t seed, bool async_close)
-    : cluster_(cluster), id_(std::move(id)), random_(seed, 79), shows_descriptors_(seed % 7 > 1) {
+    : cluster_(cluster),
+      id_(std::move(id)),
+      random_(seed, 79),
+      shows_threads_(seed % 7 != 0),
+      shows_descriptors_(seed % 7 > 1) {
     inodes_[kRoot].references = 1;
     start_.set_timeout_us(kTimeoutUs);
     start_.set_remember_ms(60'000);
@@ -37,6 +41,10 @@ SimKernel::SimKernel(SimCluster& cluster, std::string id, uint64_t seed, bool as
     start_.set_async_close(async_close);
     start_.mutable_description()->set_host(id_);
     cluster_.add_mount(id_, start_, this);
+    pb::KernelCall traits;
+    traits.mutable_traits()->set_root_inode(kRoot);
+    traits.mutable_traits()->set_expires_names(seed % 4 != 3);
+    cluster_.runtime().node(id_)->send(pb::ACTOR_MOUNT, message_of(std::move(traits)));
 }
 
 void SimKernel::try_handover() {
@@ -75,11 +83,24 @@ SimKernel::Pending SimKernel::begin(pb::KernelCall call, Payload bytes, Done don
     Pending pending = std::make_shared<PendingCall>();
     pending->number = next_call_++;
     call.set_call(pending->number);
-    call.set_thread(thread_);
-    const auto answered = [this, pending, done = std::move(done)](Message reply) {
+    if (call.thread() == 0) call.set_thread(done ? next_thread_++ : thread_);
+    const uint32_t thread = call.thread();
+    storing_.insert(thread);
+    const auto answered = [this, pending, thread, done = std::move(done)](Message reply) {
+        const pb::KernelReply& given = reply->kernel_reply();
+        if (const auto raised = inodes_.find(given.attributes().inode());
+            raised != inodes_.end() && given.offset() > raised->second.attributes.size()) {
+            raised->second.attributes.set_size(given.offset());
+            invalidate_attributes(raised->first);
+            check_pages(raised->first);
+        }
         if (reply->kernel_reply().forget_attributes())
             invalidate_attributes(reply->kernel_reply().attributes().inode());
-        if (done) later([pending, done] { done(*pending->reply); });
+        const auto store = [this, pending, thread, done] {
+            storing_.erase(storing_.find(thread));
+            if (done) done(*pending->reply);
+        };
+        done ? later(store) : store();
         if (reply.payload.pieces().size() <= kIovMax) pending->reply = std::move(reply);
     };
     cluster_.runtime().node(id_)->ask(pb::ACTOR_MOUNT, message_of(std::move(call), std::move(bytes)), 2 * kAnswerUs,
@@ -110,7 +131,11 @@ void SimKernel::signal(const Pending& call, pb::Interrupt::Signal kind) {
 }
 
 uint64_t SimKernel::until(const pb::KernelReply& reply) {
-    return cluster_.runtime().now_us() + reply.remember_ms() * 1000;
+    return now_us() + reply.remember_ms() * 1000;
+}
+
+uint64_t SimKernel::now_us() {
+    return cluster_.runtime().node(id_)->now_us();
 }
 
 // --- Entries and attributes ------------------------------------------------------------------------------------------
@@ -122,6 +147,7 @@ void SimKernel::set_entry(const Name& name, uint64_t inode) {
 }
 
 void SimKernel::drop_entry(const Name& name) {
+    entries_until_us_.erase(name);
     if (const auto dropped = entries_.extract(name)) unreference(dropped.mapped());
 }
 
@@ -131,6 +157,7 @@ void SimKernel::take_entry(const Name& name, const pb::KernelReply& reply, uint6
     ++inode.lookups;
     adopt(reply, version, nullptr);
     set_entry(name, number);
+    if (reply.name_ms() != 0) entries_until_us_[name] = now_us() + reply.name_ms() * 1000 + random_.below(20'000);
     if (reply.attributes().type() != pb::FILE_TYPE_DIRECTORY) return;
     const auto is_alias = [&](const auto& entry) { return entry.second == number && entry.first != name; };
     if (const auto old = std::ranges::find_if(entries_, is_alias); old != entries_.end()) drop_entry(Name(old->first));
@@ -160,8 +187,8 @@ void SimKernel::invalidate_attributes(uint64_t inode) {
 pb::StatusCode SimKernel::refresh_attributes(uint64_t inode, uint64_t* size) {
     pb::KernelReply reply;
     *reply.mutable_attributes() = inodes_.at(inode).attributes;
-    if (inodes_.at(inode).attributes_until_us <= cluster_.runtime().now_us())
-        reply = wait_for([&](Done done) { begin_getattr(inode, false, std::move(done)); });
+    if (inodes_.at(inode).attributes_until_us <= now_us())
+        reply = wait_for([&](Done done) { begin_getattr(inode, false, std::move(done), thread_); });
     if (size != nullptr) *size = reply.attributes().size();
     return reply.status().code();
 }
@@ -183,6 +210,12 @@ pb::StatusCode SimKernel::check_permission(uint64_t inode, uint32_t uid, uint32_
 
 // Sets `inode` to 0 if the name is missing.
 pb::StatusCode SimKernel::look_up(const Name& name, uint64_t* inode) {
+    if (const auto cached = entries_until_us_.find(name);
+        cached != entries_until_us_.end() && now_us() < cached->second && !revalidates_) {
+        *inode = entries_.at(name);
+        return pb::STATUS_OK;
+    }
+    ++lookups_;
     const uint64_t version = version_;
     const bool was_positive = entries_.contains(name);
     pb::KernelCall request;
@@ -193,6 +226,9 @@ pb::StatusCode SimKernel::look_up(const Name& name, uint64_t* inode) {
     const pb::StatusCode code = code_of_kernel_reply(reply);
     *inode = reply->kernel_reply().attributes().inode();
     if (code == pb::STATUS_OK) {
+        const auto storing = storing_.insert(thread_);
+        if (before_storing_name) std::exchange(before_storing_name, nullptr)();
+        storing_.erase(storing);
         take_entry(name, reply->kernel_reply(), version);
         return code;
     }
@@ -226,7 +262,11 @@ SimKernel::Walked SimKernel::walk(const std::string& path, uint32_t uid) {
 pb::StatusCode SimKernel::with_retry(const std::function<pb::StatusCode()>& attempt) {
     const uint32_t outer = std::exchange(thread_, 10 * ++depth_ + static_cast<uint32_t>(random_.below(2)));
     pb::StatusCode code = attempt();
-    if (code == pb::STATUS_ESTALE) code = attempt();
+    if (code == pb::STATUS_ESTALE) {
+        const bool was_revalidating = std::exchange(revalidates_, true);
+        code = attempt();
+        revalidates_ = was_revalidating;
+    }
     --depth_;
     thread_ = outer;
     return code;
@@ -298,6 +338,7 @@ pb::StatusCode SimKernel::make_directory(const std::string& path, uint32_t mode)
         request.mutable_change()->mutable_make_directory()->set_mode(mode);
         const Message reply = call(std::move(request));
         if (code_of_kernel_reply(reply) == pb::STATUS_OK) take_entry(walked.name, reply->kernel_reply());
+        invalidate_attributes(walked.name.first);
         if (walked.inode != 0) unreference(walked.inode);
         unreference(walked.name.first);
         return code_of_kernel_reply(reply);
@@ -310,7 +351,9 @@ std::set<std::string> SimKernel::list(const std::string& path) {
         if (code_of_kernel_reply(reply) != pb::STATUS_OK) throw MountViolation("a listing has failed");
         return reply->kernel_reply();
     };
+    const uint32_t outer = std::exchange(thread_, next_thread_++);
     const Walked walked = walk(path);
+    if (walked.inode != 0) check_permission(walked.inode, 0, 4);
     if (walked.inode == 0) throw MountViolation("close-to-open: a directory is missing");
     pb::KernelCall request;
     request.mutable_open()->set_inode(walked.inode);
@@ -318,13 +361,23 @@ std::set<std::string> SimKernel::list(const std::string& path) {
     const uint64_t handle = must_call(request).handle();
     request.mutable_list()->set_handle(handle);
     request.mutable_list()->set_rewind(true);
+    request.mutable_list()->set_with_attributes(true);
+    const uint64_t version = version_;
     const pb::KernelReply listed = must_call(request);
+    for (int i = 0; i < listed.entries_size(); ++i) {
+        pb::KernelReply entry;
+        *entry.mutable_attributes() = listed.entries(i).attributes();
+        entry.set_remember_ms(listed.remember_ms());
+        entry.set_name_ms(i < listed.entry_name_ms_size() ? listed.entry_name_ms(i) : 0);
+        if (entry.attributes().links() != 0) take_entry({walked.inode, listed.entries(i).name()}, entry, version);
+    }
     std::set<std::string> names;
     for (const pb::DirectoryEntry& entry : listed.entries()) names.insert(entry.name());
     request.mutable_close()->set_handle(handle);
     must_call(request);
     unreference(walked.inode);
     unreference(walked.name.first);
+    thread_ = outer;
     return names;
 }
 
@@ -336,6 +389,7 @@ pb::StatusCode SimKernel::remove(const std::string& path) {
         fill_at(walked.name, request.mutable_change()->mutable_remove_file()->mutable_at());
         const pb::StatusCode code = code_of_kernel_reply(call(std::move(request)));
         drop_entry(walked.name);
+        invalidate_attributes(walked.name.first);
         if (walked.inode != 0) unreference(walked.inode);
         unreference(walked.name.first);
         return code;
@@ -355,7 +409,11 @@ pb::StatusCode SimKernel::rename(const std::string& from, const std::string& to)
             code = code_of_kernel_reply(call(std::move(request)));
         }
         if (code == pb::STATUS_OK) {
+            auto timeout = entries_until_us_.extract(source.name);
             set_entry(target.name, source.inode);
+            if (timeout) entries_until_us_[target.name] = timeout.mapped();
+            invalidate_attributes(source.name.first);
+            invalidate_attributes(target.name.first);
             drop_entry(source.name);
             invalidate_attributes(source.inode);
         }
@@ -512,6 +570,7 @@ void SimKernel::prepare_unmount() {
 
 void SimKernel::handle(Message message) {
     if (message->forget_cached().has_step()) return run_step(message);
+    if (!message->forget_cached().probed_threads().empty()) return probe_threads(message);
     for (const uint64_t inode : message->forget_cached().attributes()) invalidate_attributes(inode);
     if (!message->forget_cached().attributes().empty()) return;
     invalidations_.push_back(std::move(message));
@@ -533,6 +592,7 @@ void SimKernel::invalidate_next() {
         const auto found = inodes_.find(change.inode());
         if (!change.name().empty() || found == inodes_.end()) continue;
         if (is_first_try) invalidate_attributes(change.inode());  // Before it waits for the pages.
+        if (change.kept_bytes() == UINT64_MAX) continue;
         if (!found->second.dirty.empty()) laundering_ = begin_writeback(change.inode(), *found->second.dirty.begin());
         if (!found->second.reading.empty() || (laundering_ && !laundering_->reply)) return wait();
     }
@@ -541,8 +601,12 @@ void SimKernel::invalidate_next() {
         if (!change.name().empty()) {
             drop_entry({change.inode(), change.name()});
         } else if (const auto found = inodes_.find(change.inode()); found != inodes_.end()) {
-            found->second.pages.clear();
+            auto& pages = found->second.pages;
+            pages.erase(pages.lower_bound(change.kept_bytes() / kPageBytes), pages.end());
         }
+    }
+    for (const pb::Changes::Change& entry : request.expired()) {
+        if (entries_until_us_.erase({entry.inode(), entry.name()}) > 0) invalidate_attributes(entry.inode());
     }
     cluster_.runtime().node(id_)->reply(reply_to(invalidations_.front()), {pb::PORT_KERNEL, 0},
                                         message_of(pb::StatusReply()));

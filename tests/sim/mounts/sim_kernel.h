@@ -1,5 +1,5 @@
-// A model of Linux's FUSE client above one simulated mount: it caches pages and attributes as the replies allow, looks
-// every name up at each use, checks permissions with what it has cached, repeats a system call once after ESTALE, and
+// A model of Linux's FUSE client above one simulated mount: it caches pages, attributes and names as the replies
+// allow, checks permissions with what it has cached, repeats a system call once after ESTALE, and
 // carries out invalidations after a random delay.
 //
 // System calls block and run the simulation until they are answered. They do not overlap, except where a hook runs
@@ -56,9 +56,21 @@ class SimKernel final : public Port {
     };
     using Pending = std::shared_ptr<PendingCall>;
 
+    // A stat(2) whose thread stores the reply only in end_slow_stat().
+    struct SlowStat {
+        Pending call;
+        uint32_t thread = 0;
+        uint64_t version = 0;
+    };
+
     SimKernel(SimCluster& cluster, std::string id, uint64_t seed, bool async_close);
     const std::string& id() const { return id_; }
     void handle(Message message) override;
+
+    uint64_t find(const std::string& path);        // Returns the inode, or 0.
+    uint64_t lookups() const { return lookups_; }  // How many the paths of system calls have caused.
+    SlowStat begin_slow_stat(uint64_t inode);
+    void end_slow_stat(const SlowStat& stat);
 
     File open(const std::string& path, unsigned flags, uint32_t uid = 0, uint32_t mode = 0644);
     pb::StatusCode close(const File& file);
@@ -100,6 +112,8 @@ class SimKernel final : public Port {
     std::optional<pb::Interrupt::Signal> pending_signal;
     // Runs between the path walk of an open and its request to the mount, in each attempt.
     std::function<void()> before_open;
+    // Runs once, between the reply to the next lookup and the moment at which its thread stores it.
+    std::function<void()> before_storing_name;
 
  private:
     static constexpr uint64_t kRoot = 1;
@@ -138,7 +152,7 @@ class SimKernel final : public Port {
     pb::KernelReply wait_for(const std::function<void(Done)>& start);
     void adopt(const pb::KernelReply& reply, uint64_t version, std::function<void()> done);
     void drop_pages(uint64_t inode, uint64_t first, uint64_t last, std::function<void()> done);
-    void begin_getattr(uint64_t inode, bool is_own, Done done);
+    void begin_getattr(uint64_t inode, bool is_own, Done done, uint32_t thread = 0);
     void begin_fill(const File& file, uint64_t page, Done done);
     void run_reader(const File& file, bool stats);
     bool note_reader_failure(const Message& reply);  // Returns whether it is one.
@@ -151,6 +165,8 @@ class SimKernel final : public Port {
     void try_handover();
     Pending begin(pb::KernelCall call, Payload bytes = {}, Done done = nullptr);
     Message call(pb::KernelCall request, Payload bytes = {});
+    uint64_t now_us();  // By the machine's clock.
+    void probe_threads(const Message& request);
     uint64_t until(const pb::KernelReply& reply);
     void set_entry(const Name& name, uint64_t inode);
     void drop_entry(const Name& name);
@@ -171,6 +187,7 @@ class SimKernel final : public Port {
     SimCluster& cluster_;
     const std::string id_;
     RandomStream random_;
+    const bool shows_threads_;
     const bool shows_descriptors_;  // A mount in a container cannot see those of its callers.
     pb::StartMount start_;
     bool hands_over_ = false;
@@ -178,7 +195,12 @@ class SimKernel final : public Port {
     uint64_t next_call_ = 1;
     uint32_t thread_ = 0;
     uint32_t depth_ = 0;
+    uint32_t next_thread_ = 1000;      // For the calls that overlap with system calls.
+    std::multiset<uint32_t> storing_;  // The threads that have not stored their reply yet.
+    bool revalidates_ = false;         // The system call is being repeated, and so uses no cached name.
+    uint64_t lookups_ = 0;
     std::map<Name, uint64_t> entries_;
+    std::map<Name, uint64_t> entries_until_us_;
     std::map<uint64_t, Inode> inodes_;
     std::multiset<uint64_t> locked_directories_;  // By the lookups of uncached names.
     std::deque<Message> invalidations_;

@@ -54,8 +54,9 @@ void SimKernel::drop_pages(uint64_t inode, uint64_t first, uint64_t last, std::f
     });
 }
 
-void SimKernel::begin_getattr(uint64_t inode, bool is_own, Done done) {
+void SimKernel::begin_getattr(uint64_t inode, bool is_own, Done done, uint32_t thread) {
     pb::KernelCall request;
+    request.set_thread(thread);
     request.set_is_own(is_own);
     request.mutable_question()->mutable_stat()->mutable_at()->set_inode(inode);
     begin(std::move(request), {}, [this, version = version_, done = std::move(done)](const Message& reply) {
@@ -155,7 +156,7 @@ void SimKernel::run_visitor() {
 }
 
 void SimKernel::after_attributes(uint64_t inode, std::function<void()> next) {
-    if (inodes_.at(inode).attributes_until_us > cluster_.runtime().now_us()) return next();
+    if (inodes_.at(inode).attributes_until_us > now_us()) return next();
     begin_getattr(inode, false, [this, next = std::move(next)](const Message& reply) {
         note_reader_failure(reply);
         next();

@@ -8,6 +8,8 @@
 #include <utility>
 #include <vector>
 
+#include "runtime/planted.h"
+
 namespace sandstore {
 namespace {
 
@@ -19,10 +21,10 @@ class ReadLeasesTest : public testing::Test {
         query.mutable_stat()->mutable_at()->set_inode(inode);
         query.mutable_read_lease()->set_epoch(epochs_[session]);
         query.mutable_read_lease()->set_generation(generation);
-        leases_.take_request(session, query.read_lease(), 0, now_us_);
+        leases_.take_request(session, query.read_lease(), index_, now_us_);
         pb::QueryResult result;
         result.mutable_attributes()->set_inode(inode);
-        result.mutable_changes();
+        result.mutable_changes()->set_index(index_);
         for (const LeaseKey& key : conditions_) fill_change(key, result.mutable_lease_conditions()->add_keys());
         leases_.grant(session, query, &result, now_us_);
         epochs_[session] = result.read_lease().epoch();
@@ -46,8 +48,32 @@ class ReadLeasesTest : public testing::Test {
         EXPECT_EQ(stat(1, 100).epoch() != epoch, is_blocked);
         return is_blocked;
     }
+    // Another session changes a file that session 1 has just read, and gets its acknowledgement after this time.
+    // Returns whether the writer had to wait for it.
+    bool change_with_delay(uint64_t delay_us) {
+        const uint64_t inode = 100 + index_;
+        stat(1, inode);
+        pb::AppliedChanges applied;
+        pb::AppliedChanges::Entry& entry = *applied.add_entries();
+        entry.set_index(++index_);
+        entry.set_session_id(2);
+        entry.add_changes()->set_inode(inode);
+        leases_.apply(applied, now_us_);
+        const bool waits = leases_.has_recalls();
+        now_us_ += waits ? delay_us : 1000;
+        leases_.expire(now_us_);
+        stat(1, 1);
+        return waits;
+    }
+    int count_waits(int changes, uint64_t delay_us) {
+        stat(1, 1);
+        int waits = 0;
+        for (int i = 0; i < changes; ++i) waits += change_with_delay(delay_us);
+        return waits;
+    }
 
     ReadLeases leases_;
+    uint64_t index_ = 0;
     std::vector<LeaseKey> conditions_;
     std::map<uint64_t, uint64_t> epochs_;
     uint64_t now_us_ = 1;
@@ -78,6 +104,17 @@ TEST_F(ReadLeasesTest, a_change_of_permissions_blocks_responses_until_the_mounts
     EXPECT_FALSE(leases_.has_any(recalls));
     now_us_ += ReadLeases::kLeaseUs;
     EXPECT_TRUE(stat(1, 5, 2).granted());
+}
+
+TEST_F(ReadLeasesTest, a_distant_mount_loses_its_leases_for_a_while_and_a_near_one_does_not) {
+    EXPECT_EQ(count_waits(400, 2'000), 400);
+    EXPECT_LT(count_waits(400, 100'000), 20);
+    EXPECT_EQ(stat(1, 1).duration_us(), 0U);
+    now_us_ += 15 * ReadLeases::kLeaseUs;
+    EXPECT_EQ(stat(1, 1).duration_us(), ReadLeases::kLeaseUs);
+    planted_fault = "slow-holder-renewed";
+    EXPECT_EQ(count_waits(400, 100'000), 400);
+    planted_fault.clear();
 }
 
 TEST_F(ReadLeasesTest, closing_a_directory_recalls_the_holders_that_were_checked_against_it) {

@@ -1,0 +1,43 @@
+// The part of SimKernel that shows its threads to the mount, and lets a scenario delay one of them.
+#include <utility>
+
+#include "runtime/message_of.h"
+#include "tests/sim/mounts/sim_kernel.h"
+
+namespace sandstore {
+
+void SimKernel::probe_threads(const Message& request) {
+    pb::KernelReply reply;
+    for (const uint32_t thread : request->forget_cached().probed_threads()) {
+        pb::ThreadState& state = *reply.add_threads();
+        state.set_thread(thread);
+        if (shows_threads_)
+            state.set_activity(storing_.contains(thread) ? pb::ThreadState::RUNNING : pb::ThreadState::IDLE);
+    }
+    cluster_.runtime().node(id_)->reply(reply_to(request), {pb::PORT_KERNEL, 0}, message_of(std::move(reply)));
+}
+
+uint64_t SimKernel::find(const std::string& path) {
+    Walked walked;
+    with_retry([&] { return (walked = walk(path)).error; });
+    if (walked.error != pb::STATUS_OK) return 0;
+    if (walked.inode != 0) unreference(walked.inode);
+    unreference(walked.name.first);
+    return walked.inode;
+}
+
+SimKernel::SlowStat SimKernel::begin_slow_stat(uint64_t inode) {
+    const uint32_t thread = next_thread_++;
+    storing_.insert(thread);
+    pb::KernelCall request;
+    request.set_thread(thread);
+    request.mutable_question()->mutable_stat()->mutable_at()->set_inode(inode);
+    return {begin(std::move(request)), thread, version_};
+}
+
+void SimKernel::end_slow_stat(const SlowStat& stat) {
+    if (await(stat.call) == pb::STATUS_OK) adopt((*stat.call->reply)->kernel_reply(), stat.version, nullptr);
+    storing_.erase(storing_.find(stat.thread));
+}
+
+}  // namespace sandstore
