@@ -5,7 +5,7 @@
 // - A query acknowledges the changes up to MountWatch::seen_index(). Before it is sent, these are gone from the
 //   mount's caches, and the kernel can use what it has of them only after another call (MountLeases::ask()).
 // - An open keeps cached pages only if no change up to its own stat has yet to drop them (MountFiles).
-// - Bytes that write(2) has accepted are dropped only when they are stored, or an error is noted for them (MountWrites).
+// - Bytes that write(2) has accepted are dropped only when they are stored, or an error is noted (MountWrites).
 #pragma once
 
 #include "actors/mount/kernel_attributes.h"

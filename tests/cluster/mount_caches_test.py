@@ -1,5 +1,5 @@
 """What the real kernel keeps of a mount: names, and the pages that a change has not touched. Also the rules that Linux
-leaves to a file system. Late replies and slow mounts are tested in the simulator (tests/sim/mounts/mount_run_names.cc)."""
+leaves to a file system. Late replies and slow mounts are tested in the simulator (tests/sim/mounts)."""
 import os
 import random
 import re

@@ -54,12 +54,12 @@ class MountRun {
     void closed_to_the_key();  // This and the next two are in mount_run_access.cc.
     void closed_to_a_local_user();
     void signal_in_a_pause();
-    void late_reply();  // This and the next four are in mount_run_names.cc.
+    void late_reply();  // This and the rest are in mount_run_leases.cc.
     void late_directory();
     void cached_names();  // This and the next two need run_without_faults().
     void unused_keys();
     void unrelated_paths();
-    void leased_tree();  // The rest is in mount_run_leases.cc.
+    void leased_tree();
     void leased_across_terms();
     void revealed_change();
     void unchanged_tree();  // The last three need run_without_faults().
