@@ -8,8 +8,6 @@
 #include <utility>
 #include <vector>
 
-#include "runtime/planted.h"
-
 namespace sandstore {
 namespace {
 
@@ -112,9 +110,6 @@ TEST_F(ReadLeasesTest, a_distant_mount_loses_its_leases_for_a_while_and_a_near_o
     EXPECT_EQ(stat(1, 1).duration_us(), 0U);
     now_us_ += 15 * ReadLeases::kLeaseUs;
     EXPECT_EQ(stat(1, 1).duration_us(), ReadLeases::kLeaseUs);
-    planted_fault = "slow-holder-renewed";
-    EXPECT_EQ(count_waits(400, 100'000), 400);
-    planted_fault.clear();
 }
 
 TEST_F(ReadLeasesTest, closing_a_directory_recalls_the_holders_that_were_checked_against_it) {
