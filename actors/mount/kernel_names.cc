@@ -163,8 +163,7 @@ void KernelNames::confirm(uint32_t thread, const Context& context) {
         if (reply.name_us != 0) {
             name.until_us = std::max(name.until_us, begun_us + reply.name_us);
             // By rule 1 the directory's attributes end in time without a drop.
-            if (begun_us + reply.name_us > reply.lease_until_us && !planted("late-name-trusted"))
-                revoked_.emplace(name.name.first, inode);
+            if (begun_us + reply.name_us > reply.lease_until_us) revoked_.emplace(name.name.first, inode);
         }
         ends_.emplace_back(begun_us + kNameUs, inode);
     }
@@ -249,7 +248,7 @@ bool KernelNames::holds_attributes(const Call& call, uint64_t directory, Context
     if (names_.empty()) return false;
     forget_ended(context);
     for (const auto& [thread, reply] : replies_) {
-        if (context.now_us() < reply.lease_until_us || planted("late-name-trusted")) continue;
+        if (context.now_us() < reply.lease_until_us) continue;
         for (const uint64_t inode : reply.inodes) revoked_.emplace(names_.at(inode).name.first, inode);
     }
     if (!has_revoked_names(directory)) return false;
@@ -290,7 +289,7 @@ void KernelNames::expire_revoked(uint64_t directory, Context& context) {
          at != revoked_.end() && at->first == directory && request.expired_size() < kExpiredPerRequestMax; ++at) {
         Name& name = names_.at(at->second);
         // A reply that is stored after the expiry would undo it.
-        const bool may_return = name.unconfirmed != 0 && !planted("unconfirmed-name-expired");
+        const bool may_return = name.unconfirmed != 0;
         if (may_return || name.expiry != 0 || !name.can_expire) continue;
         name.expiry = next_expiry_;
         inodes.push_back(at->second);
@@ -302,7 +301,6 @@ void KernelNames::expire_revoked(uint64_t directory, Context& context) {
         for (const uint64_t inode : inodes) {
             const auto found = names_.find(inode);
             if (found == names_.end() || found->second.expiry != number || !reply->has_status_reply()) continue;
-            if (planted("unconfirmed-name-expired")) revoked_.erase({found->second.name.first, inode});
             if (found->second.unconfirmed == 0) erase(inode);
         }
         serve_held(turn);

@@ -29,6 +29,7 @@ uint64_t LeaseTerms::use(const LeaseKey& key, Time now) {
     if (const auto found = renewed_.find(key); found != renewed_.end())
         until_us = std::max(until_us, found->second.until_us(now));
     if (until_us == 0 && !current_.keys.contains(key) && !previous_.keys.contains(key)) needs_all_ = true;
+    if (until_us != 0 && !period_began_us_) period_began_us_ = now.now_us;
     note_use(key);
     return until_us;
 }
@@ -41,8 +42,8 @@ void LeaseTerms::note_use(const LeaseKey& key) {
 
 // Periods end only with queries, so a program that polls rarely keeps its keys.
 void LeaseTerms::choose_renewal(pb::ReadLeaseRequest* request, Time now) {
-    if (now.now_us >= period_began_us_ + kUsePeriodUs) {
-        period_began_us_ = now.now_us;
+    if (period_began_us_ && now.now_us >= *period_began_us_ + kUsePeriodUs) {
+        period_began_us_.reset();
         std::erase_if(renewed_, [now](const auto& key) { return key.second.until_us(now) == 0; });
         previous_ = std::exchange(current_, {});
     }

@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 
 #include "actors/fs/lease_key.h"
@@ -52,7 +53,8 @@ class LeaseTerms {
     std::map<LeaseKey, Term> renewed_;  // Keys that were renewed alone since.
     Period current_;
     Period previous_;
-    uint64_t period_began_us_ = 0;
+    // When current_ first used a valid lease. The wait for a slow query thus does not count as lack of use.
+    std::optional<uint64_t> period_began_us_;
     bool needs_all_ = false;  // A key was needed that had expired for lack of use.
 };
 
