@@ -293,6 +293,12 @@ std::optional<KeyRows::Found> KeyRows::newest_noncurrent() const {
                                                                      : std::nullopt;
 }
 
+std::optional<KeyRows::Found> KeyRows::noncurrent_below(uint64_t sequence) const {
+    const auto next = rows_.rows().upper_bound(row_of(home_, RowKind::kVersion, sequence));
+    if (!next.valid() || !next.key().view().starts_with(row_of(home_, RowKind::kVersion))) return std::nullopt;
+    return at(std::string(next.key().view()));
+}
+
 void KeyRows::read_parts(uint32_t after, uint32_t limit, pb::ObjectVersion* upload) const {
     const std::string parts = row_of(home_, RowKind::kPart, upload->sequence());
     auto row = rows_.rows().upper_bound(part_row(home_, upload->sequence(), after));

@@ -42,6 +42,7 @@ class KeyRows {
     std::optional<Found> find(uint64_t version) const;
     std::optional<Found> with_sequence(uint64_t sequence) const;  // Whatever its id is.
     std::optional<Found> newest_noncurrent() const;
+    std::optional<Found> noncurrent_below(uint64_t sequence) const;  // The newest one with a lower sequence.
     std::optional<pb::KeyHistory> history() const;
     // The row with the sequence of a noncurrent version whose id is not its sequence: the null one, or an imported one.
     std::string alias_row(uint64_t version) const;

@@ -12,10 +12,32 @@ namespace sandstore {
 namespace {
 
 constexpr uint64_t kSequenceOffsets = 1024;
+constexpr int kSuccessorCandidatesMax = 32;
 
 KeyHistory read_key_history(const KeyRows& key, uint64_t first_site) {
     const std::optional<KeyRows::Found> current = key.find(kCurrentVersion);
     return {key.history().value_or(pb::KeyHistory()), current ? &current->object : nullptr, first_site};
+}
+
+// The version that was current before the heads were written. That is the newest one, unless it has lost to a concurrent
+// write. Both sites must choose alike, so this ignores `has_lost`. It also passes over versions from before the pairing,
+// whose ancestry does not say which of the other site's writes have replaced them.
+std::optional<KeyRows::Found> best_noncurrent(const KeyRows& key) {
+    std::optional<KeyRows::Found> best = key.newest_noncurrent(), next = best;
+    if (!best || !has_ancestry(best->object)) return best;
+    VersionVector seen;
+    for (int read = 0; next && read < kSuccessorCandidatesMax; ++read) {
+        const pb::ObjectVersion& version = next->object;
+        // Sequences follow the clock or run ahead of it, so the remaining versions are older.
+        if (!best->object.marker() && version.sequence() < best->object.modified_us() && read > 0) break;
+        const pb::Ancestry& ancestry = version.paired().ancestry();
+        const bool is_rival = has_ancestry(version) && ancestry.write().etag().empty() && !version.marker() &&
+                              !covers(seen, ancestry.write());
+        if (is_rival && (best->object.marker() || version.modified_us() > best->object.modified_us())) best = next;
+        join(ancestry.seen(), &seen);
+        next = key.noncurrent_below(version.sequence());
+    }
+    return best;
 }
 
 // Concurrent writes that leave the same result lose nothing.
@@ -93,9 +115,9 @@ std::optional<PairedKey::Found> PairedKey::choose_successor() {
     for (Found& head : stored_heads(0)) {
         if (head.object.sequence() == history_.best_head()->version()) return std::move(head);
     }
-    std::optional<Found> newest = key_.newest_noncurrent();
-    if (newest) history_.reinstate(newest->object);
-    return newest;
+    std::optional<Found> best = best_noncurrent(key_);
+    if (best) history_.reinstate(best->object);
+    return best;
 }
 
 // Forgets the heads whose rows a restore or a salvage has lost.
