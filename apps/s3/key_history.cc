@@ -22,7 +22,17 @@ void KeyHistory::add(const ListedVersion& version) {
     // does a later time count for more.
     const bool outranks = wanted_ && !wanted_->is_latest && wanted_->is_marker != version.is_marker &&
                           (version.is_latest || (!version.is_in_order && version.time_us > wanted_->time_us));
-    if (!wanted_ || outranks) wanted_ = version;
+    if (!wanted_ || outranks || has_beaten_wanted(version)) wanted_ = version;
+    join(version.paired.ancestry().seen(), &replaced_);
+}
+
+// Of two concurrent writes to a paired bucket, the one that was current can be listed second. An object from before the
+// pairing may have been replaced although no ancestry says so. It counts only if wanted() is known to have lost.
+bool KeyHistory::has_beaten_wanted(const ListedVersion& version) const {
+    if (!wanted_ || wanted_->is_latest || version.is_marker || !version.paired.has_ancestry()) return false;
+    const pb::SiteWrite& write = version.paired.ancestry().write();
+    if (covers(replaced_, write) || (!write.etag().empty() && !wanted_->paired.has_lost())) return false;
+    return wanted_->is_marker || version.time_us > wanted_->time_us;
 }
 
 RewindStep rewind_step_for(const KeyHistory& history, uint64_t expired_until_us) {

@@ -6,6 +6,9 @@
 #include <string>
 #include <utility>
 
+#include "actors/objects/ancestry.h"
+#include "messages/objects.pb.h"
+
 namespace sandstore::s3 {
 
 inline constexpr const char* kNullVersionId = "null";
@@ -21,6 +24,7 @@ struct ListedVersion {
     bool is_in_order = false;
     uint64_t size = 0;
     std::string etag;
+    pb::PairedVersion paired = {};  // Only in a bucket with two-way replication.
 };
 
 // Takes the same memory for any number of versions.
@@ -41,10 +45,13 @@ class KeyHistory {
     bool has_later_in_same_second() const { return has_later_in_same_second_; }
 
  private:
+    bool has_beaten_wanted(const ListedVersion& version) const;
+
     std::string key_;
     uint64_t to_us_;
     ListedVersion latest_;
     std::optional<ListedVersion> wanted_;
+    VersionVector replaced_;  // The writes that the versions up to `to_us` follow.
     uint64_t oldest_later_us_ = UINT64_MAX;
     bool has_later_null_ = false;
     bool has_later_in_same_second_ = false;

@@ -8,6 +8,7 @@
 #include "runtime/event_runtime.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
+#include "runtime/text/base64.h"
 #include "services/s3/protocol/change_time_header.h"
 #include "services/s3/protocol/version_times.h"
 #include "services/s3/protocol/words.h"
@@ -29,6 +30,14 @@ uint64_t listed_time_us(const Element& entry) {
     if (!time_us)
         throw std::runtime_error("the service lists the invalid time " + one_line(entry["LastModified"].text));
     return *time_us;
+}
+
+pb::PairedVersion listed_paired_version(const Element& entry) {
+    pb::PairedVersion paired;
+    const std::optional<std::string> message = base64url_decode(entry[kPairedElement].text);
+    if (!message || !paired.ParseFromString(*message))
+        throw std::runtime_error("the service lists an invalid ancestry of a version");
+    return paired;
 }
 
 }  // namespace
@@ -83,7 +92,8 @@ std::vector<KeyHistory> VersionListing::next() {
                  .has_whole_seconds = !entry[kChangeTimeElement] && !has_fractions_,
                  .is_in_order = is_from_sandstore(reply.headers),
                  .size = is_marker ? 0 : number_argument("Size", entry.needed("Size").text, 0, INT64_MAX),
-                 .etag = entry["ETag"].text});
+                 .etag = entry["ETag"].text,
+                 .paired = listed_paired_version(entry)});
         last_keys[entry.name] = key;
     }
     const bool continues = advance(page) && !has_left_prefix;

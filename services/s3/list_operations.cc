@@ -140,8 +140,11 @@ class Page {
             const bool lists_changes = object.has_file() && call_.request.headers.contains(kChangeTimeHeader);
             const uint64_t time_us = lists_changes ? object.file().change_time_us() : object.modified_us();
             xml.add("LastModified", xml_time(lists_milliseconds(object) ? time_us : whole_seconds(time_us)));
-            if (list.kind() == List::VERSIONS && call_.request.headers.contains(kChangeTimeHeader))
+            if (list.kind() == List::VERSIONS && call_.request.headers.contains(kChangeTimeHeader)) {
                 xml.add(kChangeTimeElement, time_us);
+                const pb::Bucket& settings = call_.bucket->settings;
+                if (settings.has_pairing()) xml.add(kPairedElement, listed_ancestry(object, settings.pairing()));
+            }
             if (!object.marker())
                 xml.add("ETag", in_quotes(etag_of(object)))
                     .add("Size", object.size())

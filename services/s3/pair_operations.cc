@@ -4,7 +4,9 @@
 #include <string_view>
 #include <utility>
 
+#include "actors/objects/ancestry.h"
 #include "runtime/text.h"
+#include "runtime/text/base64.h"
 #include "services/feed/jobs/pair_peer.h"
 #include "services/feed/jobs/service.h"
 #include "services/s3/protocol/lineage_header.h"
@@ -40,6 +42,13 @@ Task<> serve_peer(Call& call) {
     std::string body = co_await feed::serve_peer(call.options.feed->site(), call.bucket, action, call.request.query);
     call.add_header(kPairHeader, action);
     co_await call.answer_document(std::move(body), "application/octet-stream");
+}
+
+std::string listed_ancestry(const pb::ObjectVersion& version, const pb::BucketPairing& pairing) {
+    pb::PairedVersion listed;
+    *listed.mutable_ancestry() = ancestry_of(version, pairing.first_site());
+    listed.set_has_lost(version.paired().has_lost());
+    return base64url_encode(listed.SerializeAsString());
 }
 
 Task<std::string> rule_guarding_setting(Call& call) {

@@ -13,6 +13,8 @@ void add_arrival(Call& call, pb::ChangeObject* step);
 
 Task<> serve_peer(Call& call);  // ListObjectVersions with kPairHeader.
 
+std::string listed_ancestry(const pb::ObjectVersion& version, const pb::BucketPairing& pairing);  // kPairedElement.
+
 // For a request that changes the versioning or the object lock: the name of the bucket's two-way rule. Otherwise empty.
 Task<std::string> rule_guarding_setting(Call& call);
 void check_paired_settings(const std::string& rule, const pb::Bucket& changed);
