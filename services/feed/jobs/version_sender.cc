@@ -17,6 +17,7 @@
 #include "services/objects/blobs.h"
 #include "services/s3/protocol/attributes.h"
 #include "services/s3/protocol/checksums.h"
+#include "services/s3/protocol/website_settings.h"
 #include "services/s3/protocol/xml.h"
 
 namespace sandstore::feed {
@@ -46,6 +47,12 @@ bool upload_keeps_checksum(const pb::ObjectVersion& version) {
     return version.composite() ? keeps_own_parts(version) : s3::names_of(version.checksum_kind()).polynomial != 0;
 }
 
+bool is_sent_in_parts(const pb::ObjectVersion& version) {
+    if (version.parts_count() != 0) return true;
+    const bool would_lose_checksum = !version.checksum().empty() && !upload_keeps_checksum(version);
+    return version.size() > (would_lose_checksum ? VersionSender::kKeptPartBytesMax : kReplicaPartBytes);
+}
+
 // With it, the other site verifies the data from end to end.
 void add_own_checksum(const pb::ObjectVersion& version, Fields* headers) {
     (*headers)[std::string(s3::names_of(version.checksum_kind()).header)] = base64_encode(version.checksum());
@@ -54,7 +61,8 @@ void add_own_checksum(const pb::ObjectVersion& version, Fields* headers) {
 Fields headers_of_version(const pb::ObjectVersion& version) {
     Fields headers;
     for (const pb::NamedValue& header : version.headers()) {
-        if (is_stored_header(header.name()) && header.name() != kStampHeader) headers[header.name()] = header.value();
+        const bool is_stored = is_stored_header(header.name()) || header.name() == s3::kRedirectHeader;
+        if (is_stored && header.name() != kStampHeader) headers[header.name()] = header.value();
     }
     if (!version.tags().empty()) headers[kTaggingHeader] = s3::tags_header(version.tags());
     if (!version.storage_class().empty()) headers["x-amz-storage-class"] = version.storage_class();
@@ -81,8 +89,7 @@ Task<> VersionSender::send(std::string key, const pb::ObjectVersion& version, bo
     s3::ArrivalHeader header = header_for(version);
     header.arrival.set_is_superseded(is_superseded);
     RemoteRequest request{version.marker() ? "DELETE" : "PUT", std::move(key), {}, headers_of_version(version)};
-    if (version.parts_count() != 0 || version.size() > kReplicaPartBytes)
-        co_return co_await send_in_parts(std::move(request), version, std::move(header));
+    if (is_sent_in_parts(version)) co_return co_await send_in_parts(std::move(request), version, std::move(header));
     request.headers[s3::kArrivalHeader] = header.text();
     if (!version.checksum().empty()) add_own_checksum(version, &request.headers);
     co_await send_range(std::move(request), version, 0, version.size());
