@@ -21,7 +21,7 @@ inline constexpr uint32_t kConflictsKeptMax = 1000;
 struct KeyConflict {
     std::string key;
     pb::PairConflict versions;
-    uint64_t time_us = 0;  // When this site resolved it.
+    uint64_t time_us = 0;  // When this site resolved it. Of tags that it overrules there: when those were set.
 };
 
 class ConflictLog {

@@ -124,6 +124,14 @@ Task<bool> PairCopier::transfer(std::string key, const PairTransfer& planned) {
         if (found.object().sequence() != planned.version.sequence()) co_return false;
     }
     const pb::ObjectVersion& version = found.has_object() ? found.object() : planned.version;
+    // The other site notes lost tags only in its journal, which a restore, a resync or an overflow drops.
+    if (planned.overruled) {
+        std::vector<KeyConflict> lost{{key, {}, planned.overruled->paired().tags().write().sequence()}};
+        lost[0].versions.set_winner(version_of(version));
+        lost[0].versions.set_is_of_tags(true);
+        *lost[0].versions.mutable_lost_tags() = planned.overruled->tags();
+        co_await conflicts_.record(std::move(lost), false);
+    }
     const Task<> sending = planned.kind == PairTransfer::Kind::kTags
                                ? sender_.send_tags(key, version, planned.there)
                                : sender_.send(key, version, planned.is_superseded);

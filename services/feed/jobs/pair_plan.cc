@@ -86,10 +86,18 @@ class TransferPlanner {
         if (there != nullptr) {
             const bool is_first_match = matched_.insert(there).second;
             if (is_first_match && is_later_write(version.paired().tags().write(), there->paired().tags().write()))
-                plan_.push_back({.kind = PairTransfer::Kind::kTags, .version = version, .there = to_.write_of(*there)});
+                plan_tags(version, *there);
         } else if (!to_.history.has_removed(write, is_superseded)) {
             plan_.push_back({.version = version, .is_superseded = is_superseded, .is_head = is_head});
         }
+    }
+
+    void plan_tags(const pb::ObjectVersion& version, const pb::ObjectVersion& there) {
+        plan_.push_back({.kind = PairTransfer::Kind::kTags, .version = version, .there = to_.write_of(there)});
+        const pb::Ancestry& replaced = there.paired().tags();
+        if (replaced.has_write() && !covers(version.paired().tags().seen(), replaced.write()) &&
+            !has_same_tags(version, there))
+            plan_.back().overruled = there;
     }
 
     // The other site needs it only if it still serves an object that the marker has deleted, as after a restore.

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "messages/objects.pb.h"
@@ -25,6 +26,8 @@ struct PairTransfer {
     bool is_superseded = false;      // As in pb::PairStep::Arrival.
     bool is_head = false;            // It can become current at the other site.
     pb::SiteWrite there = {};        // For tags: the write by which the other site knows the version.
+    // For tags: the other site's version, if these replace a concurrent change of its tags.
+    std::optional<pb::ObjectVersion> overruled = {};
 };
 
 // Heads come first, so that the other site never serves an older version while it catches up.
