@@ -1,7 +1,9 @@
 """Two-way replication through the real commands, backups and S3 servers. sim_two_way_test has the faults."""
+import hashlib
 import json
 import os
 import pathlib
+import time
 import zlib
 
 from feed_kit import Receiver, Site
@@ -15,7 +17,7 @@ from harness import wait_until
 
 COMPARED_HEADERS = ("etag", "last-modified", "content-type", "cache-control", "x-amz-version-id", "x-amz-meta-note",
                     "x-amz-checksum-crc32", "x-amz-checksum-crc64nvme", "x-amz-storage-class", "x-amz-tagging-count",
-                    "x-amz-mp-parts-count")
+                    "x-amz-mp-parts-count", "x-amz-checksum-sha256", "x-amz-website-redirect-location")
 
 
 def tagging(value: str) -> str:
@@ -61,14 +63,16 @@ class TwoWay(ToolsTest):
         self.b.do("events", "s3://data", "app")
         self.a.s3.put("data/small", b"text", x_amz_meta_note="n", cache_control="no-cache", x_amz_tagging="a=b",
                       x_amz_storage_class="STANDARD_IA", x_amz_checksum_crc32=b64(zlib.crc32(b"text").to_bytes(4)))
-        self.a.s3.put("data/empty")
+        self.a.s3.put("data/empty", x_amz_website_redirect_location="/small")
         self.b.s3.put("data/whole", os.urandom(9 * MIB))
+        hashed = os.urandom(9 * MIB)
+        self.b.s3.put("data/hashed", hashed, x_amz_checksum_sha256=b64(hashlib.sha256(hashed).digest()))
         upload = self.a.s3.begin_upload("data/parts", [os.urandom(5 * MIB), b"end"], x_amz_checksum_algorithm="CRC32")
         self.assertEqual(self.a.s3.complete("data/parts", *upload).status, 200)
         self.settle()
         hook.await_keys("data/small")
         self.assertEqual(self.a.contents("data"), self.b.contents("data"))
-        for key in "small", "empty", "whole", "parts":
+        for key in "small", "empty", "whole", "hashed", "parts":
             for query in None, {"partNumber": 1}:
                 heads = [site.s3.ok("HEAD", f"data/{key}", query, x_amz_checksum_mode="ENABLED").headers
                          for site in (self.a, self.b)]
@@ -100,7 +104,7 @@ class TwoWay(ToolsTest):
             line.startswith(gauge) and float(line.split()[-1]) >= 2
             for line in self.second.nodes[0].get("/metrics")[1].decode().splitlines()))
         self.assertIn("confirmed 3 conflicts", self.a.do("replicate", "confirm", "pair"))
-        self.assertIn("6 equal", self.a.do("replicate", "diff", "pair"))
+        self.assertIn("7 equal", self.a.do("replicate", "diff", "pair"))
 
         self.assertIn("removed the rule pair at", self.a.do("replicate", "rm", "pair"))
         self.assertEqual(self.b.s3.versioning("data", "Suspended").status, 200)
@@ -118,6 +122,51 @@ class TwoWay(ToolsTest):
         for client, outcome in (S3(self.b.port, None, None), "403 AccessDenied"), (self.b.s3, "400 InvalidArgument"):
             self.assertEqual(client.ask("PUT", "data/key", x_amz_sandstore_arrival="1.AAAA").outcome(), outcome)
             self.assertEqual(client.ask("GET", "data", "versions", x_sandstore_pair="?").outcome(), outcome)
+
+    def test_undoing_a_later_change_returns_to_the_winner_of_a_conflict(self) -> None:
+        self.a.s3.versioning("data")
+        self.a.s3.put("data/deleted", b"old")
+        self.pair()
+        self.a.s3.put("data/gone", b"old")
+        self.settle()
+        for site in self.a, self.b:
+            site.do("replicate", "pause", "pair")
+        for key in "rewound", "undeleted":
+            self.a.s3.put(f"data/{key}", b"winner")
+        for key in "rewound", "undeleted", "deleted", "gone":
+            self.b.s3.ok("DELETE", f"data/{key}")
+        for site in self.a, self.b:
+            site.do("replicate", "resume", "pair")
+        self.settle()
+        second = int(time.time()) + 1
+        wait_until("the next second has begun", lambda: time.time() > second)
+        added = {key: self.a.s3.put(f"data/{key}", b"mistake") for key in ("rewound", "deleted", "gone")}
+        added["undeleted"] = self.a.s3.ok("DELETE", "data/undeleted")
+        self.settle()
+        for site in self.a, self.b:
+            for key in "undeleted", "gone":
+                site.s3.ok("DELETE", f"data/{key}", {"versionId": added[key].headers["x-amz-version-id"]})
+            self.assertEqual(site.contents("data"),
+                             {"rewound": b"mistake", "deleted": b"mistake", "undeleted": b"winner"})
+        self.a.do("rewind", "s3://data", time.strftime("--to=%Y-%m-%dT%H:%M:%SZ", time.gmtime(second)))
+        self.settle()
+        for site in self.a, self.b:
+            self.assertEqual(site.contents("data"), {"rewound": b"winner", "undeleted": b"winner"})
+
+    def test_lost_tags_are_listed_although_the_receiver_drops_its_journal(self) -> None:
+        self.a.s3.versioning("data")
+        self.a.s3.put("data/key")
+        self.pair()
+        self.settle()
+        for site in self.a, self.b:
+            site.do("replicate", "pause", "pair")
+            site.await_feed("pair", state="paused")
+        for site, name in (self.a, "a"), (self.b, "b"):
+            site.s3.ok("PUT", "data/key", "tagging", tagging(name))
+        self.b.do("replicate", "resume", "pair")
+        wait_until("the tags arrive", lambda: self.a.s3.get("data/key", "tagging").one("TagSet/Tag/Value") == "b")
+        self.a.do("replicate", "resync", "pair")
+        self.assertIn('has lost the tags {"by":"a"}', self.b.do("replicate", "status"))
 
     def test_a_restored_bucket_catches_up_and_displaces_nothing(self) -> None:
         self.a.s3.versioning("data")
