@@ -19,9 +19,9 @@ KeyHistory read_key_history(const KeyRows& key, uint64_t first_site) {
     return {key.history().value_or(pb::KeyHistory()), current ? &current->object : nullptr, first_site};
 }
 
-// The version that was current before the heads were written. That is the newest one, unless it has lost to a concurrent
-// write. Both sites must choose alike, so this ignores `has_lost`. It also passes over versions from before the pairing,
-// whose ancestry does not say which of the other site's writes have replaced them.
+// The version that was current before the heads were written. That is the newest one, unless it has lost to a
+// concurrent write. Both sites must choose alike, so this ignores `has_lost`. It also passes over versions from before
+// the pairing, whose ancestry does not say which of the other site's writes have replaced them.
 std::optional<KeyRows::Found> best_noncurrent(const KeyRows& key) {
     std::optional<KeyRows::Found> best = key.newest_noncurrent(), next = best;
     if (!best || !has_ancestry(best->object)) return best;
