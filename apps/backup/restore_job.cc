@@ -513,7 +513,7 @@ ClientStatus RestoreJob::finish_tables(const pb::BackupHeader& header) {
 ClientStatus RestoreJob::finish_bucket(const std::string& source, const Item& item, const pb::BackupHeader& header) {
     const std::string directory = blob_directory(item.table);
     if (item.action == Action::kFill && target_->only_to_be_moved()) {
-        const ClientStatus found = client_.stat(directory).status();
+        ClientStatus found = client_.stat(directory).status();
         if (found.code == pb::STATUS_ENOENT)
             return ClientStatus(pb::STATUS_ESTALE, "the interrupted run did not include it; run the command once more");
         if (!found.ok()) return found;

@@ -73,7 +73,7 @@ class DamagedNode {
                 if (!disk.has_failed()) continue;
                 disk.reboot();
                 const std::string again = has_succeeded ? "" : salvage(disk, true, &named);
-                require(again.empty(), "the repetition fails" + when + ": " + again);
+                require(again.empty(), str_cat("the repetition fails", when, ": ", again));
                 require(state_hash(disk, when) == expected, "the state differs" + when);
                 require(std::ranges::includes(named, losses), "a loss was never named" + when);
                 if (!has_succeeded) last_ = disk.files();

@@ -142,6 +142,7 @@ class PairRun {
         model_.check_converged();
         const uint64_t sent = sites_.sent_writes;
         sites_.command(0, "verify");
+        sites_.pass_ms(10'000);  // The scan must not overlap the last write, which it would send a second time.
         for (int second = 0; second < 60 && !sites_.status(0)["in_sync"].asBool(); ++second) sites_.pass_ms(1000);
         model_.check(sites_.sent_writes == sent, "an idle pair writes");
         model_.put(0, "last");
