@@ -17,6 +17,9 @@ constexpr size_t kUnconfirmedRepliesMax = 256;
 constexpr int kExpiredPerRequestMax = 1000;
 // Storing the largest reply takes about a millisecond of CPU time.
 constexpr uint64_t kMovedOnCpuMs = 100;
+// A thread of low priority can need minutes for that much, so less is enough once the reply is this old.
+constexpr uint64_t kStarvedReplyUs = 1'000'000;
+constexpr uint64_t kMovedOnStarvedCpuMs = 5;
 // A blocked thread may be waiting for a lock whose holder is a held call, so the wait for it needs a limit.
 constexpr uint64_t kMovedOnBlockedUs = 1'000'000;
 // After a call was held, no names are granted for this multiple of its wait. So paths wait for a twentieth of the time
@@ -200,7 +203,8 @@ void KernelNames::probe(Context& context) {
 bool KernelNames::has_moved_on(const pb::ThreadState& state, Reply* reply, const Context& context) const {
     if (state.activity() == pb::ThreadState::IDLE) return true;
     if (!reply->cpu_ms) reply->cpu_ms = state.user_cpu_ms();
-    if (state.user_cpu_ms() >= *reply->cpu_ms + kMovedOnCpuMs) return true;
+    const bool is_starved = context.now_us() >= reply->sent_us + kStarvedReplyUs;
+    if (state.user_cpu_ms() >= *reply->cpu_ms + (is_starved ? kMovedOnStarvedCpuMs : kMovedOnCpuMs)) return true;
     if (state.activity() == pb::ThreadState::RUNNING) {
         reply->blocked_since_us = 0;
         return false;
@@ -244,16 +248,37 @@ bool KernelNames::has_revoked_names(uint64_t directory) const {
     return first != revoked_.end() && first->first == directory;
 }
 
-// Rule 3. A reply that is still unconfirmed at the end of its lease is late, whenever it is stored.
+// A reply that is still unconfirmed at the end of its lease is late, whenever it is stored. Its names may be used for as
+// long as their leases are renewed: by rule 2 the directory has no timeout, so each path passes holds_attributes().
+std::vector<uint64_t> KernelNames::late_names_without_lease(uint64_t directory, const Context& context) {
+    std::vector<uint64_t> inodes;
+    for (const auto& [thread, reply] : replies_) {
+        if (context.now_us() < reply.lease_until_us || planted("late-name-trusted")) continue;
+        for (const uint64_t inode : reply.inodes) {
+            const EntryName& name = names_.at(inode).name;
+            if (name.first == directory && mount_.leases.use_entry(name, inode, context) <= context.now_us())
+                inodes.push_back(inode);
+        }
+    }
+    return inodes;
+}
+
+// Rule 3.
 bool KernelNames::holds_attributes(const Call& call, uint64_t directory, Context& context) {
     if (names_.empty()) return false;
     forget_ended(context);
-    for (const auto& [thread, reply] : replies_) {
-        if (context.now_us() < reply.lease_until_us || planted("late-name-trusted")) continue;
-        for (const uint64_t inode : reply.inodes) revoked_.emplace(names_.at(inode).name.first, inode);
+    if (has_revoked_names(directory)) {
+        hold({call, {directory, ""}, directory, context.now_us()}, context);
+        return true;
     }
-    if (!has_revoked_names(directory)) return false;
-    hold({call, {directory, ""}, directory, context.now_us()}, context);
+    if (late_names_without_lease(directory, context).empty()) return false;
+    // A revocation would make all paths wait for the late thread, which may get no CPU, so a renewal is tried first.
+    const auto renewed = [this, directory](const Call& asked, const Message&, Context& turn) {
+        for (const uint64_t inode : late_names_without_lease(directory, turn)) revoked_.emplace(directory, inode);
+        serve_again(asked, {directory, ""}, turn);
+    };
+    mount_.calls.stall(call, context);
+    mount_.lookups.stat(call, at_inode(directory), renewed, context);
     return true;
 }
 
@@ -321,17 +346,21 @@ void KernelNames::serve_held(Context& context) {
             at = held_.erase(at);
         }
     }
-    for (HeldCall& held : due) {
+    for (const HeldCall& held : due) {
         const uint64_t pause_us = std::min(kNamesPauseFactor * (context.now_us() - held.since_us), kNamesPauseMaxUs);
         paused_until_us_ = std::max(paused_until_us_, context.now_us() + pause_us);
-        if (mount_.calls.has_ended(held.call)) continue;
-        held.call.known = mount_.changes.now();
-        pb::Query query;
-        pb::At& at = *query.mutable_stat()->mutable_at() = at_inode(held.asked.first);
-        at.set_path(held.asked.second);
-        at.set_no_follow(true);
-        mount_.lookups.question(held.call, std::move(query), context);
+        serve_again(held.call, held.asked, context);
     }
+}
+
+void KernelNames::serve_again(Call call, const EntryName& asked, Context& context) {
+    if (mount_.calls.has_ended(call)) return;
+    call.known = mount_.changes.now();
+    pb::Query query;
+    pb::At& at = *query.mutable_stat()->mutable_at() = at_inode(asked.first);
+    at.set_path(asked.second);
+    at.set_no_follow(true);
+    mount_.lookups.question(call, std::move(query), context);
 }
 
 // --- The kernel's own changes ----------------------------------------------------------------------------------------

@@ -105,9 +105,11 @@ class KernelNames : public MountPart {
 
     bool has_unconfirmed_names(uint64_t directory) const;
     bool has_revoked_names(uint64_t directory) const;
+    std::vector<uint64_t> late_names_without_lease(uint64_t directory, const Context& context);  // Their inodes.
     void hold(HeldCall held, Context& context);
     void expire_revoked(uint64_t directory, Context& context);
     void serve_held(Context& context);
+    void serve_again(Call call, const EntryName& asked, Context& context);
 
     void forget_ended(const Context& context);
     void erase(uint64_t inode);

@@ -56,7 +56,8 @@ class MountRun {
     void signal_in_a_pause();
     void late_reply();  // This and the rest are in mount_run_leases.cc.
     void late_directory();
-    void cached_names();  // This and the next two need run_without_faults().
+    void cached_names();  // This and the next three need run_without_faults().
+    void starved_thread();
     void unused_keys();
     void unrelated_paths();
     void leased_tree();

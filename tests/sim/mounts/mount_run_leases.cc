@@ -311,6 +311,40 @@ void MountRun::changing_directory() {
     cluster_.runtime().resume_node(two_->id());
 }
 
+// A program of low priority has looked a name up, makes no further call, and gets little or no CPU time.
+void MountRun::starved_thread() {
+    SimRuntime& runtime = cluster_.runtime();
+    const std::string top = new_leased_tree();
+    const File start = must_open(*two_, top + "/a", 0);
+    const uint64_t outer = std::exchange(two_->working_directory, start.directory);
+    write_by_path(top + "-new", files_[top + "/b"] = random_text());
+    runtime.run_for(2 * kSecond);
+    const uint64_t old_inode = two_->find("b");
+    runtime.run_for(2 * KernelNames::kNameUs);
+    two_->busy_threads_cpu_ms = 0;
+    two_->find("b");
+    for (int round = 0; round < 3; ++round) {
+        runtime.run_for(2 * kSecond);
+        const SimKernel::SlowStat other = two_->begin_slow_stat(start.directory);
+        runtime.run_for(kSecond / 10);
+        require(other.call->reply.has_value(), "a starved thread held up the paths beside an unchanged name");
+        two_->end_slow_stat(other);
+    }
+    runtime.run_for(2 * kSecond);
+    mutate(renaming(top + "-new", top + "/b"), "rename");
+    const SimKernel::SlowStat other = two_->begin_slow_stat(start.directory);
+    runtime.run_for(kSecond / 2);
+    require(!other.call->reply.has_value(), "a path passed a changed name whose reply is unconfirmed");
+    two_->busy_threads_cpu_ms = 10;
+    runtime.run_for(kSecond / 2);
+    require(other.call->reply.has_value(), "a starved thread held up paths although it had run");
+    two_->end_slow_stat(other);
+    require(two_->find("b") != old_inode, "close-to-open: a late reply revived a replaced name");
+    two_->busy_threads_cpu_ms.reset();
+    two_->working_directory = outer;
+    two_->close(start);
+}
+
 void MountRun::cached_names() {
     const std::string top = new_leased_tree();
     cluster_.runtime().run_for(2 * kSecond);

@@ -86,6 +86,10 @@ TEST(SimMounts, a_late_reply_revives_no_name) {
     }
 }
 
+TEST(SimMounts, a_starved_thread_does_not_hold_up_other_paths) {
+    EXPECT_EQ(MountRun(1).run_without_faults(&MountRun::starved_thread), "");
+}
+
 TEST(SimMounts, a_slow_mount_costs_only_itself_unless_a_bug_is_injected) {
     for (const auto scenario : {&MountRun::cached_names, &MountRun::unused_keys, &MountRun::unrelated_paths})
         EXPECT_EQ(MountRun(1).run_without_faults(scenario), "");

@@ -114,6 +114,8 @@ class SimKernel final : public Port {
     std::function<void()> before_open;
     // Runs once, between the reply to the next lookup and the moment at which its thread stores it.
     std::function<void()> before_storing_name;
+    // If set, threads compute instead of sleeping between their calls, and have used this much CPU time.
+    std::optional<uint64_t> busy_threads_cpu_ms;
 
  private:
     static constexpr uint64_t kRoot = 1;

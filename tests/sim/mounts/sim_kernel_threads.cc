@@ -11,8 +11,9 @@ void SimKernel::probe_threads(const Message& request) {
     for (const uint32_t thread : request->forget_cached().probed_threads()) {
         pb::ThreadState& state = *reply.add_threads();
         state.set_thread(thread);
-        if (shows_threads_)
-            state.set_activity(storing_.contains(thread) ? pb::ThreadState::RUNNING : pb::ThreadState::IDLE);
+        const bool is_running = storing_.contains(thread) || busy_threads_cpu_ms.has_value();
+        if (shows_threads_) state.set_activity(is_running ? pb::ThreadState::RUNNING : pb::ThreadState::IDLE);
+        state.set_user_cpu_ms(busy_threads_cpu_ms.value_or(0));
     }
     cluster_.runtime().node(id_)->reply(reply_to(request), {pb::PORT_KERNEL, 0}, message_of(std::move(reply)));
 }
