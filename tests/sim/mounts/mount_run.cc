@@ -17,8 +17,9 @@ namespace sandstore {
 
 namespace {
 
-SimOptions mount_options(uint64_t seed) {
+SimOptions mount_options(uint64_t seed, uint32_t attempt_timeout_ms) {
     SimOptions options;
+    options.attempt_timeout_ms = attempt_timeout_ms;
     options.snapshot_log_bytes = 8 * 1024;
     options.inline_bytes = seed % 2 == 0 ? 4096 : 0;
     options.pages_state = seed % 3 == 0;
@@ -30,8 +31,8 @@ SimOptions mount_options(uint64_t seed) {
 
 }  // namespace
 
-MountRun::MountRun(uint64_t seed, bool async_close)
-    : async_close_(async_close), random_(seed, 77), cluster_(3, seed, mount_options(seed)) {
+MountRun::MountRun(uint64_t seed, bool async_close, uint32_t attempt_timeout_ms)
+    : async_close_(async_close), random_(seed, 77), cluster_(3, seed, mount_options(seed, attempt_timeout_ms)) {
     cluster_.start_all();
     const auto is_ready = [this] {
         const std::string leader = cluster_.leader();

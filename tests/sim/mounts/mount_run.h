@@ -18,7 +18,8 @@ class MountRun {
  public:
     using Scenario = void (MountRun::*)();
 
-    explicit MountRun(uint64_t seed, bool async_close = false);
+    explicit MountRun(uint64_t seed, bool async_close = false,
+                      uint32_t attempt_timeout_ms = SimOptions().attempt_timeout_ms);
 
     // Each returns the first violation, or an empty string.
     std::string run(int scenarios, Scenario only = nullptr);

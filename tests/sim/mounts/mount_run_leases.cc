@@ -194,7 +194,7 @@ void MountRun::late_reply() {
     write_by_path(top + "-new", files_[top + "/b"] = random_text());
     runtime.run_for(2 * kSecond);
     const uint64_t old_inode = two_->find("b");
-    runtime.run_for(KernelNames::kNameUs + random_.below(kSecond / 2));
+    runtime.run_for(2 * KernelNames::kNameUs + random_.below(kSecond / 2));
 
     const bool pauses = random_.below(2) == 0;
     const uint64_t second_thread = random_.below(3);  // 1: it asks before the change, 2: after it.
@@ -383,7 +383,11 @@ void MountRun::unrelated_paths() {
     write_by_path(other + "/file", "unrelated");
     stored(other + "/file");
     require(cluster_.runtime().now_us() - began_us <= kUndelayedUs && !*is_renamed, "a recall held an unrelated path");
-    stored(top + "/c");
+    // The response has no inode, so only the names on its path can hold it back.
+    pb::Query missing;
+    missing.mutable_stat()->mutable_at()->set_path(top + "/b");
+    const Message reply = cluster_.call("client-3", message_of(std::move(missing)));
+    require(reply->query_result().status().code() == pb::STATUS_ENOENT, "a renamed file was found");
     require(cluster_.runtime().now_us() - began_us > kSecond / 2, "a path revealed a recalled change");
     cluster_.runtime().resume_node(two_->id());
     cluster_.runtime().run_until([is_renamed] { return *is_renamed; }, 30 * kSecond);

@@ -86,19 +86,24 @@ TEST(SimMounts, a_late_reply_revives_no_name) {
     }
 }
 
+// With the simulator's short attempt timeout an idle watch times out, and the mount then avoids the leader for a second.
+std::string run_with_real_timeout(void (MountRun::*scenario)()) {
+    return MountRun(1, false, 2000).run_without_faults(scenario);
+}
+
 TEST(SimMounts, a_starved_thread_does_not_hold_up_other_paths) {
-    EXPECT_EQ(MountRun(1).run_without_faults(&MountRun::starved_thread), "");
+    EXPECT_EQ(run_with_real_timeout(&MountRun::starved_thread), "");
 }
 
 TEST(SimMounts, a_slow_mount_costs_only_itself_unless_a_bug_is_injected) {
     for (const auto scenario : {&MountRun::cached_names, &MountRun::unused_keys, &MountRun::unrelated_paths})
-        EXPECT_EQ(MountRun(1).run_without_faults(scenario), "");
+        EXPECT_EQ(run_with_real_timeout(scenario), "");
     planted_fault = "unused-keys-renewed";
-    EXPECT_EQ(MountRun(1).run_without_faults(&MountRun::unused_keys), "a key that is not in use delayed a writer");
+    EXPECT_EQ(run_with_real_timeout(&MountRun::unused_keys), "a key that is not in use delayed a writer");
     planted_fault = "recall-holds-every-path";
-    EXPECT_EQ(MountRun(1).run_without_faults(&MountRun::unrelated_paths), "a recall held an unrelated path");
+    EXPECT_EQ(run_with_real_timeout(&MountRun::unrelated_paths), "a recall held an unrelated path");
     planted_fault = "path-reveals-change";
-    EXPECT_EQ(MountRun(1).run_without_faults(&MountRun::unrelated_paths), "a path revealed a recalled change");
+    EXPECT_EQ(run_with_real_timeout(&MountRun::unrelated_paths), "a path revealed a recalled change");
     planted_fault.clear();
 }
 
