@@ -57,6 +57,7 @@ class MountRun {
     void signal_in_a_pause();
     void late_reply();  // This and the rest are in mount_run_leases.cc.
     void late_directory();
+    void lapsed_name();
     void cached_names();  // This and the next three need run_without_faults().
     void starved_thread();
     void unused_keys();

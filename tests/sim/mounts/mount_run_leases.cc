@@ -1,4 +1,5 @@
 // Scenarios for read leases: a mount that answers from its cache, while others change the tree and faults last.
+#include <array>
 #include <memory>
 #include <optional>
 #include <set>
@@ -208,7 +209,8 @@ void MountRun::late_reply() {
         mutate(renaming(top + "-new", top + "/b"), "rename");
         if (pauses && second_thread == 2) runtime.resume_node(two_->id());
         if (second_thread == 2) slow = two_->begin_slow_stat(start.directory);
-        runtime.run_for(random_.below(2) * kSecond / 2);
+        constexpr std::array<uint64_t, 3> kDelaysUs = {0, 20'000, kSecond / 2};
+        runtime.run_for(kDelaysUs.at(random_.below(kDelaysUs.size())));
         if (slow && slow->call->reply) two_->end_slow_stat(*std::exchange(slow, std::nullopt));
     };
     two_->find("b");
@@ -220,6 +222,40 @@ void MountRun::late_reply() {
     if (slow) two_->end_slow_stat(*slow);
     two_->working_directory = outer;
     expect_at_open(*two_, top + "/b");
+    two_->close(start);
+}
+
+// The name's lease ends before its reply is stored, while other threads keep that of the directory in use.
+void MountRun::lapsed_name() {
+    SimRuntime& runtime = cluster_.runtime();
+    const std::string top = new_leased_tree();
+    const File start = must_open(*two_, top + "/a", 0);
+    const uint64_t outer = std::exchange(two_->working_directory, start.directory);
+    write_by_path(top + "-new", files_[top + "/b"] = random_text());
+    runtime.run_for(2 * kSecond);
+    const uint64_t old_inode = two_->find("b");
+    runtime.run_for(2 * KernelNames::kNameUs);
+    std::optional<SimKernel::SlowStat> held;  // The mount holds a call if it cannot renew the name's lease.
+    two_->before_storing_name = [&] {
+        for (int poll = 0; poll < 16 && !held; ++poll) {
+            runtime.run_for(kSecond / 4);
+            const SimKernel::SlowStat other = two_->begin_slow_stat(start.directory);
+            if (runtime.run_until([&] { return other.call->reply.has_value(); }, 2 * kSecond)) {
+                two_->end_slow_stat(other);
+            } else {
+                held = other;
+            }
+        }
+    };
+    two_->find("b");
+    if (held) two_->end_slow_stat(*held);
+    two_->find("b");
+    runtime.pause_node(two_->id());
+    mutate(renaming(top + "-new", top + "/b"), "rename");
+    runtime.schedule(1, [&runtime, id = two_->id()] { runtime.resume_node(id); });
+    require(two_->find("b") != old_inode, "close-to-open: a late reply revived a replaced name");
+    runtime.run_for(2);
+    two_->working_directory = outer;
     two_->close(start);
 }
 

@@ -95,6 +95,13 @@ TEST(SimMounts, a_starved_thread_does_not_hold_up_other_paths) {
     EXPECT_EQ(run_with_real_timeout(&MountRun::starved_thread), "");
 }
 
+TEST(SimMounts, a_name_ends_with_its_lease_unless_the_bug_is_injected) {
+    EXPECT_EQ(run_with_real_timeout(&MountRun::lapsed_name), "");
+    planted_fault = "late-name-trusted";
+    EXPECT_EQ(run_with_real_timeout(&MountRun::lapsed_name), "close-to-open: a late reply revived a replaced name");
+    planted_fault.clear();
+}
+
 TEST(SimMounts, a_slow_mount_costs_only_itself_unless_a_bug_is_injected) {
     for (const auto scenario : {&MountRun::cached_names, &MountRun::unused_keys, &MountRun::unrelated_paths})
         EXPECT_EQ(run_with_real_timeout(scenario), "");
@@ -160,7 +167,6 @@ constexpr InjectedBug kInjectedBugs[] = {
     {"overwrite-keeps-pages", &MountRun::close_to_open, "close-to-open: the content"},
     {"kernel-keeps-name", &MountRun::leased_tree, "close-to-open"},
     {"reply-trusted-at-once", &MountRun::late_reply, "a late reply revived"},
-    {"late-name-trusted", &MountRun::late_reply, "a late reply revived"},
     {"two-timeouts-unconfirmed", &MountRun::late_reply, "a late reply revived"},
     {"unconfirmed-name-expired", &MountRun::late_reply, "a late reply revived"},
     {"unconfirmed-directory-guards", &MountRun::late_directory, "a late reply revived"},
