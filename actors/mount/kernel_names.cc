@@ -248,8 +248,8 @@ bool KernelNames::has_revoked_names(uint64_t directory) const {
     return first != revoked_.end() && first->first == directory;
 }
 
-// A reply that is still unconfirmed at the end of its lease is late, whenever it is stored. Its names may be used for as
-// long as their leases are renewed: by rule 2 the directory has no timeout, so each path passes holds_attributes().
+// A reply that is still unconfirmed at the end of its lease is late, whenever it is stored. Its names may be used for
+// as long as their leases last: by rule 2 the directory has no timeout, so each path passes holds_attributes().
 std::vector<uint64_t> KernelNames::late_names_without_lease(uint64_t directory, const Context& context) {
     std::vector<uint64_t> inodes;
     for (const auto& [thread, reply] : replies_) {

@@ -86,7 +86,7 @@ TEST(SimMounts, a_late_reply_revives_no_name) {
     }
 }
 
-// With the simulator's short attempt timeout an idle watch times out, and the mount then avoids the leader for a second.
+// With the simulator's short attempt timeout an idle watch times out, and the mount avoids the leader for a second.
 std::string run_with_real_timeout(void (MountRun::*scenario)()) {
     return MountRun(1, false, 2000).run_without_faults(scenario);
 }
