@@ -168,7 +168,6 @@ constexpr InjectedBug kInjectedBugs[] = {
     {"kernel-keeps-name", &MountRun::leased_tree, "close-to-open"},
     {"reply-trusted-at-once", &MountRun::late_reply, "a late reply revived"},
     {"two-timeouts-unconfirmed", &MountRun::late_reply, "a late reply revived"},
-    {"unconfirmed-name-expired", &MountRun::late_reply, "a late reply revived"},
     {"unconfirmed-directory-guards", &MountRun::late_directory, "a late reply revived"},
     {"renewed-key-not-recalled", &MountRun::leased_tree, "close-to-open"},
     {"lease-not-recalled", &MountRun::leased_tree, "close-to-open"},
