@@ -18,7 +18,8 @@ class MountRun {
  public:
     using Scenario = void (MountRun::*)();
 
-    explicit MountRun(uint64_t seed, bool async_close = false);
+    explicit MountRun(uint64_t seed, bool async_close = false,
+                      uint32_t attempt_timeout_ms = SimOptions().attempt_timeout_ms);
 
     // Each returns the first violation, or an empty string.
     std::string run(int scenarios, Scenario only = nullptr);
@@ -56,7 +57,9 @@ class MountRun {
     void signal_in_a_pause();
     void late_reply();  // This and the rest are in mount_run_leases.cc.
     void late_directory();
-    void cached_names();  // This and the next two need run_without_faults().
+    void lapsed_name();
+    void cached_names();  // This and the next three need run_without_faults().
+    void starved_thread();
     void unused_keys();
     void unrelated_paths();
     void leased_tree();

@@ -1,4 +1,5 @@
 // Scenarios for read leases: a mount that answers from its cache, while others change the tree and faults last.
+#include <array>
 #include <memory>
 #include <optional>
 #include <set>
@@ -194,7 +195,7 @@ void MountRun::late_reply() {
     write_by_path(top + "-new", files_[top + "/b"] = random_text());
     runtime.run_for(2 * kSecond);
     const uint64_t old_inode = two_->find("b");
-    runtime.run_for(2 * KernelNames::kNameUs + random_.below(kSecond / 2));  // The kernel rounds timeouts up.
+    runtime.run_for(2 * KernelNames::kNameUs + random_.below(kSecond / 2));
 
     const bool pauses = random_.below(2) == 0;
     const uint64_t second_thread = random_.below(3);  // 1: it asks before the change, 2: after it.
@@ -208,7 +209,8 @@ void MountRun::late_reply() {
         mutate(renaming(top + "-new", top + "/b"), "rename");
         if (pauses && second_thread == 2) runtime.resume_node(two_->id());
         if (second_thread == 2) slow = two_->begin_slow_stat(start.directory);
-        runtime.run_for(random_.below(2) * kSecond / 2);
+        constexpr std::array<uint64_t, 3> kDelaysUs = {0, 20'000, kSecond / 2};
+        runtime.run_for(kDelaysUs.at(random_.below(kDelaysUs.size())));
         if (slow && slow->call->reply) two_->end_slow_stat(*std::exchange(slow, std::nullopt));
     };
     two_->find("b");
@@ -220,6 +222,40 @@ void MountRun::late_reply() {
     if (slow) two_->end_slow_stat(*slow);
     two_->working_directory = outer;
     expect_at_open(*two_, top + "/b");
+    two_->close(start);
+}
+
+// The name's lease ends before its reply is stored, while other threads keep that of the directory in use.
+void MountRun::lapsed_name() {
+    SimRuntime& runtime = cluster_.runtime();
+    const std::string top = new_leased_tree();
+    const File start = must_open(*two_, top + "/a", 0);
+    const uint64_t outer = std::exchange(two_->working_directory, start.directory);
+    write_by_path(top + "-new", files_[top + "/b"] = random_text());
+    runtime.run_for(2 * kSecond);
+    const uint64_t old_inode = two_->find("b");
+    runtime.run_for(2 * KernelNames::kNameUs);
+    std::optional<SimKernel::SlowStat> held;  // The mount holds a call if it cannot renew the name's lease.
+    two_->before_storing_name = [&] {
+        for (int poll = 0; poll < 16 && !held; ++poll) {
+            runtime.run_for(kSecond / 4);
+            const SimKernel::SlowStat other = two_->begin_slow_stat(start.directory);
+            if (runtime.run_until([&] { return other.call->reply.has_value(); }, 2 * kSecond)) {
+                two_->end_slow_stat(other);
+            } else {
+                held = other;
+            }
+        }
+    };
+    two_->find("b");
+    if (held) two_->end_slow_stat(*held);
+    two_->find("b");
+    runtime.pause_node(two_->id());
+    mutate(renaming(top + "-new", top + "/b"), "rename");
+    runtime.schedule(1, [&runtime, id = two_->id()] { runtime.resume_node(id); });
+    require(two_->find("b") != old_inode, "close-to-open: a late reply revived a replaced name");
+    runtime.run_for(2);
+    two_->working_directory = outer;
     two_->close(start);
 }
 
@@ -311,6 +347,40 @@ void MountRun::changing_directory() {
     cluster_.runtime().resume_node(two_->id());
 }
 
+// A program of low priority has looked a name up, makes no further call, and gets little or no CPU time.
+void MountRun::starved_thread() {
+    SimRuntime& runtime = cluster_.runtime();
+    const std::string top = new_leased_tree();
+    const File start = must_open(*two_, top + "/a", 0);
+    const uint64_t outer = std::exchange(two_->working_directory, start.directory);
+    write_by_path(top + "-new", files_[top + "/b"] = random_text());
+    runtime.run_for(2 * kSecond);
+    const uint64_t old_inode = two_->find("b");
+    runtime.run_for(2 * KernelNames::kNameUs);
+    two_->busy_threads_cpu_ms = 0;
+    two_->find("b");
+    for (int round = 0; round < 3; ++round) {
+        runtime.run_for(2 * kSecond);
+        const SimKernel::SlowStat other = two_->begin_slow_stat(start.directory);
+        runtime.run_for(kSecond / 10);
+        require(other.call->reply.has_value(), "a starved thread held up the paths beside an unchanged name");
+        two_->end_slow_stat(other);
+    }
+    runtime.run_for(2 * kSecond);
+    mutate(renaming(top + "-new", top + "/b"), "rename");
+    const SimKernel::SlowStat other = two_->begin_slow_stat(start.directory);
+    runtime.run_for(kSecond / 2);
+    require(!other.call->reply.has_value(), "a path passed a changed name whose reply is unconfirmed");
+    two_->busy_threads_cpu_ms = 10;
+    runtime.run_for(kSecond / 2);
+    require(other.call->reply.has_value(), "a starved thread held up paths although it had run");
+    two_->end_slow_stat(other);
+    require(two_->find("b") != old_inode, "close-to-open: a late reply revived a replaced name");
+    two_->busy_threads_cpu_ms.reset();
+    two_->working_directory = outer;
+    two_->close(start);
+}
+
 void MountRun::cached_names() {
     const std::string top = new_leased_tree();
     cluster_.runtime().run_for(2 * kSecond);
@@ -349,9 +419,11 @@ void MountRun::unrelated_paths() {
     write_by_path(other + "/file", "unrelated");
     stored(other + "/file");
     require(cluster_.runtime().now_us() - began_us <= kUndelayedUs && !*is_renamed, "a recall held an unrelated path");
-    pb::Query former_name;  // Its absence shows the rename without naming an inode.
-    former_name.mutable_stat()->mutable_at()->set_path(top + "/b");
-    cluster_.call("client-3", message_of(std::move(former_name)));
+    // The response has no inode, so only the names on its path can hold it back.
+    pb::Query missing;
+    missing.mutable_stat()->mutable_at()->set_path(top + "/b");
+    const Message reply = cluster_.call("client-3", message_of(std::move(missing)));
+    require(reply->query_result().status().code() == pb::STATUS_ENOENT, "a renamed file was found");
     require(cluster_.runtime().now_us() - began_us > kSecond / 2, "a path revealed a recalled change");
     cluster_.runtime().resume_node(two_->id());
     cluster_.runtime().run_until([is_renamed] { return *is_renamed; }, 30 * kSecond);
