@@ -123,7 +123,7 @@ ARG MOUNT
 ARG TLS
 ARG SEARCH
 ARG SANDSTORE_COMMIT=unknown
-ARG SANDSTORE_VERSION=0.6.0
+ARG SANDSTORE_VERSION=0.7.0
 ARG CREATED=1970-01-01T00:00:00Z
 LABEL org.opencontainers.image.title="Sandstore" \
       org.opencontainers.image.description="A distributed store for files, S3 objects, key-value tables and search" \
