@@ -8,6 +8,7 @@
 #include <charconv>
 
 #include "actors/raft/raft_core.h"
+#include "actors/raft/removals.h"
 #include "runtime/check.h"
 #include "runtime/crc32c.h"
 #include "runtime/node_pools.h"
@@ -97,7 +98,7 @@ void RaftCore::go_on_alone() {
     }
     alone.set_founding(options_.recover_founding);
     alone.set_feature_level(before.feature_level());
-    *alone.mutable_removed() = before.removed();
+    keep_removals(before, &alone);
     *alone.mutable_recovered() = before.recovered();
     if (!before.founding().empty()) alone.add_recovered(before.founding());
     const uint64_t held = terms_.last_index();

@@ -175,4 +175,18 @@ std::string plan_removals(const pb::RaftConfiguration& now, const pb::ChangeMemb
     return "";
 }
 
+void keep_removals(const pb::RaftConfiguration& before, pb::RaftConfiguration* recovered) {
+    const auto members = members_of(before);
+    for (const pb::RaftStorage& removed : before.removed()) {
+        // The recovered node stays a member, and its name in the record still ousts its predecessor.
+        const bool has_dropped_successor =
+            std::ranges::count(members, removed.id()) > 0 && std::ranges::count(recovered->voters(), removed.id()) == 0;
+        if (!has_dropped_successor) {
+            *recovered->add_removed() = removed;
+        } else if (removed.storage() != 0) {
+            *recovered->add_removed() = directory_record("", removed.storage());
+        }
+    }
+}
+
 }  // namespace sandstore

@@ -35,4 +35,8 @@ std::string predecessor_advice(const pb::ChangeMembership::Change& request, std:
 std::string plan_removals(const pb::RaftConfiguration& now, const pb::ChangeMembership& request,
                           pb::RaftConfiguration* planned);
 
+// Fills in `removed` of the configuration with which a forced recovery continues. A name that a successor holds is
+// left out of its predecessors' records: the successor is no member of `recovered` either, and must not seem removed.
+void keep_removals(const pb::RaftConfiguration& before, pb::RaftConfiguration* recovered);
+
 }  // namespace sandstore

@@ -3,6 +3,8 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
+
 #include "actors/raft/configuration.h"
 #include "runtime/features/membership.h"
 #include "runtime/member_directories.h"
@@ -93,6 +95,22 @@ class SuccessorsTest : public RemovalsTest {
         return made;
     }
 };
+
+TEST_F(SuccessorsTest, a_forced_recovery_does_not_make_a_successor_seem_removed) {
+    ASSERT_TRUE(accepts(step(Step::JOIN, "retired", 4, true)));
+    ASSERT_TRUE(accepts(step(Step::REMOVE, "retired")));
+    ASSERT_TRUE(accepts(step(Step::REMOVE, "b")));
+    ASSERT_TRUE(accepts(step(Step::JOIN, "b", 3, true)));
+    for (const std::string survivor : {"a", "b"}) {
+        pb::RaftConfiguration recovered;
+        recovered.add_voters(survivor);
+        keep_removals(members, &recovered);
+        EXPECT_EQ(std::ranges::count(recovered.removed(), "b", &pb::RaftStorage::id), survivor == "b" ? 1 : 0);
+        EXPECT_EQ(std::ranges::count(recovered.removed(), "retired", &pb::RaftStorage::id), 1);
+        EXPECT_TRUE(is_removed_directory(recovered, 2));
+        EXPECT_FALSE(is_removed_directory(recovered, 3));
+    }
+}
 
 TEST_F(SuccessorsTest, a_name_that_is_added_again_goes_to_the_directory_at_its_address) {
     Step added = step(Step::ADD_LEARNER, "b");
