@@ -1,6 +1,7 @@
 // sandstore token: creates, lists and revokes join tokens.
 #include <gflags/gflags.h>
 
+#include <algorithm>
 #include <cstdio>
 
 #include "apps/common/client_flags.h"
@@ -54,8 +55,10 @@ int create_token(int argc, char** argv) {
         token.fingerprint = ca_fingerprint(pem_in(flag_value("tls_ca")));
         for (const Json::Value& member : call_tokens("GET", "members")) {
             const std::string http = member["http_address"].asString();
-            if (!http.empty() && token.addresses.size() < kTokenAddressesMax)
-                token.addresses.push_back(reachable_address(http, member["address"].asString()));
+            if (http.empty() || token.addresses.size() == kTokenAddressesMax) continue;
+            // All drives of a host have its port.
+            const std::string address = reachable_address(http, member["address"].asString());
+            if (std::ranges::count(token.addresses, address) == 0) token.addresses.push_back(address);
         }
         if (token.addresses.empty()) throw std::runtime_error("no node reports its HTTP address; try again");
         Json::Value request;

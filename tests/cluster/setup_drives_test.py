@@ -31,6 +31,7 @@ class Drives(SetupTest):
         self.assertIn("TOKEN DRIVE...", output_of(self.set_up(first, "init", f"{first.data}{{1...3}}")))
         first.serve().ok("fs", "put", "-", "/kept", input="x" * 100_000)
         token = first.token()
+        self.assertEqual(token.count(f":{first.ports['http-listen']}"), 1, "the drives of a host share one address")
         self.assert_fails(self.set_up(second, "join", token, f"{second.data}{{1...65}}"), "--chunk-dirs")
         output_of(self.set_up(second, "join", token, f"{second.data}{{1...2}}"))
         self.await_members(second.serve(), "a-1 a-2 a-3 b-1 b-2")
