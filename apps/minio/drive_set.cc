@@ -30,7 +30,8 @@ uint32_t number_after_prefix(std::string_view id, std::string_view prefix) {
 }
 
 std::string advice_on_empty(const std::string& path) {
-    return str_cat("Mount it, or if it is a new drive, run `touch ", new_drive_mark(path), "`");
+    return str_cat("Mount it, or if it is a new drive, give it to the server's user and run `touch ",
+                   new_drive_mark(path), "`");
 }
 
 }  // namespace
