@@ -69,6 +69,19 @@ class Sources(AccessTest):
         self.run_ok("policy", "add", name, "-", input=policy.encode())
         return self.user(name, f"--policies={name}", *flags)
 
+    def test_an_attached_index_gets_the_default_number_of_replicas(self):
+        def set_default(replicas):
+            self.admin.ok("PUT", "/_cluster/settings", {"persistent": {"cluster.default_number_of_replicas": replicas}})
+
+        self.upload("/replicas", {"a.txt": b"alpha"})
+        set_default(4)
+        self.addCleanup(set_default, None)
+        for index, settings, expected in ("by-default", {}, "4"), ("by-choice", {"number_of_replicas": 0}, "0"):
+            self.admin.ok("PUT", f"/_sources/{index}", {"directory": "/replicas", "settings": settings})
+            self.addCleanup(self.admin.ok, "DELETE", f"/_sources/{index}")
+            found = self.admin.ok("GET", f"/{index}/_settings")[index]["settings"]["index"]
+            self.assertEqual(found["number_of_replicas"], expected)
+
     def test_an_index_follows_its_directory(self):
         self.upload("/docs", {"a.txt": b"alpha", "old/b.txt": b"beta", "old/deep/c.txt": b"gamma", "gone": b"delta"})
         self.upload("/docs2", {"outside": b"epsilon", "sibling": b"zeta"})

@@ -155,8 +155,9 @@ Task<> attach_index(Call& call) {
         std::optional<EmbeddingModel> model;
         if (is_semantic) model = co_await model_for_new_index(call, analysis);
         const std::function<void()> define = [&] {
-            index = std::make_shared<IndexDefinition>(define_attached_index(
-                name, uuid, source, body.get("settings"), now_ms, analysis, model ? &*model : nullptr));
+            index = std::make_shared<IndexDefinition>(define_attached_index(name, uuid, source, body.get("settings"),
+                                                                            metadata->settings.default_replicas, now_ms,
+                                                                            analysis, model ? &*model : nullptr));
             check_can_attach(*metadata, *index, data_nodes);
         };
         co_await call.compute(Call::kInlineBytesMax + 1, define);

@@ -161,9 +161,10 @@ void add_message_fields(const Extraction& extraction, Json* document) {
 }  // namespace
 
 IndexDefinition define_attached_index(std::string name, std::string uuid, const AttachedSource& source,
-                                      const Json& settings, int64_t now_ms, AnalysisVersion analysis,
-                                      const EmbeddingModel* model) {
+                                      const Json& settings, int64_t default_replicas, int64_t now_ms,
+                                      AnalysisVersion analysis, const EmbeddingModel* model) {
     Json body = Json::parse(kAttachedDefaults);
+    body["settings"]["index.number_of_replicas"] = default_replicas;
     for (const auto& [setting, value] : flatten_settings(settings, "index.")) body["settings"][setting] = value;
     add_file_analyzers(analysis, &body["settings"]);
     if (analysis >= AnalysisVersion::kFoldedAccents) add_path_parts(&body);

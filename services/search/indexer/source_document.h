@@ -25,8 +25,8 @@ inline constexpr std::string_view kUnreadFilesQuery = R"({"bool": {"must_not": {
 
 // `settings` are the user's, or null. No template applies. With a `model`, the index is semantic. Throws 400.
 IndexDefinition define_attached_index(std::string name, std::string uuid, const AttachedSource& source,
-                                      const Json& settings, int64_t now_ms, AnalysisVersion analysis,
-                                      const EmbeddingModel* model = nullptr);
+                                      const Json& settings, int64_t default_replicas, int64_t now_ms,
+                                      AnalysisVersion analysis, const EmbeddingModel* model = nullptr);
 
 // The file's path or the object's key. That of a message is its mailbox's.
 std::string path_of_key(const AttachedSource& source, std::string key);

@@ -167,7 +167,7 @@ class IndexerRun final : public JobRun {
         const AnalysisVersion analysis = co_await node.catalog().analysis_version();
         const AttachedSource source{.directory = "/docs"};
         index_ = std::make_shared<IndexDefinition>(
-            define_attached_index("docs", node.catalog().new_uuid(), source, Json(), 1, analysis));
+            define_attached_index("docs", node.catalog().new_uuid(), source, Json(), 1, 1, analysis));
         index_ = co_await node.catalog().add_index(index_);
     }
 
