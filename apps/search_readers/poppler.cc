@@ -6,11 +6,11 @@
 #include "runtime/text.h"
 #include "search/base/values.h"
 #include "services/search/readers/mime_text.h"
+#include "services/search/readers/scans.h"
 
 namespace sandstore {
 namespace {
 
-constexpr size_t kStampLettersMax = 500;     // Courts and signing services add several lines. A typed page has 2,000.
 constexpr double kScanSquareInchesMin = 40;  // A5 has 48.
 
 // Errors about the structure of a file, its fonts' shapes and its navigation, after which all text is still read.
@@ -120,7 +120,7 @@ bool PdfPages::is_mostly_empty() const {
 }
 
 bool PdfPages::may_have_scans() const {
-    return !letters_.empty() && std::ranges::min(letters_) <= kStampLettersMax;
+    return !letters_.empty() && std::ranges::min(letters_) <= search::kStampLettersMax;
 }
 
 // A row is "PAGE NUMBER TYPE WIDTH HEIGHT ... X-PPI Y-PPI SIZE RATIO".
@@ -132,7 +132,7 @@ std::set<size_t> PdfPages::scans(std::string_view images) const {
         const std::vector<std::string> row = search::split_list(line, ' ');
         if (row.size() < kColumnsMin || row[2].ends_with("mask")) continue;
         const auto page = static_cast<size_t>(search::parse_int64(row[0]).value_or(0)) - 1;
-        if (page >= letters_.size() || letters_[page] > kStampLettersMax) continue;
+        if (page >= letters_.size() || letters_[page] > search::kStampLettersMax) continue;
         const auto number = [&row](size_t column) {
             return std::max(search::parse_double(row[column]).value_or(1), 1.0);
         };

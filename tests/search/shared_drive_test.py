@@ -323,6 +323,23 @@ class SharedDrive(AccessTest):
         self.assertEqual(self.response["unread_reasons"], {"damaged_page": 1, "scan": 3, "truncated": 1})
         self.assertRegex(self.do("search", "--unread", "--type=eml"), r"install tesseract-ocr.*\n    too long")
 
+    @unittest.skipUnless(HAS_POPPLER, "needs poppler-utils")
+    def test_a_scan_with_a_caption_in_an_office_document_is_reported(self) -> None:
+        def document(text: str, *flags: str) -> bytes:
+            return archive({"word/document.xml": f"<t>{text}</t>", "word/media/a": picture_of("Harbour", *flags)})
+
+        logo = ("-W", "300", "-H", "200")
+        self.begin({"png.docx": document("Annex", "-png"), "jpeg.docx": document("Annex", "-jpeg"),
+                    "tiff.docx": document("Annex", "-tiff"), "bare.docx": document("", "-png", *logo),
+                    "logo.docx": document("Annex", "-png", *logo), "letter.docx": document("Annex", "-jpeg", *logo),
+                    "report.docx": document("Annex " * 200, "-png"),
+                    "slide.pptx": archive({"ppt/presentation.xml": "<a/>", "ppt/slides/slide1.xml": "<t>Annex</t>",
+                                           "ppt/media/a": picture_of("Harbour", "-png")})},
+                   **{"search-ocr": "off"})
+        self.assertEqual(self.unread(),
+                         dict.fromkeys(["png.docx", "jpeg.docx", "tiff.docx", "bare.docx", "slide.pptx"], ["scan"]))
+        self.assertEqual(len(self.found("annex")), 7)
+
     @unittest.skipUnless(HAS_POPPLER and shutil.which("tesseract"), "needs poppler-utils and tesseract-ocr")
     def test_scans_become_searchable_with_tesseract(self) -> None:
         self.begin({"scan.pdf": typed_pdf(lines("Cover"), scanned("Harbour") + lines("Filed").replace("700", "20")),

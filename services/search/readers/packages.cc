@@ -1,4 +1,5 @@
 // Office Open XML (ECMA-376), OpenDocument and EPUB.
+#include <algorithm>
 #include <filesystem>
 #include <map>
 #include <optional>
@@ -7,6 +8,7 @@
 #include "runtime/text/percent.h"
 #include "search/base/values.h"
 #include "services/search/readers/readers.h"
+#include "services/search/readers/scans.h"
 #include "services/search/readers/workbook.h"
 #include "services/search/readers/xml_text.h"
 
@@ -114,6 +116,32 @@ void read_epub(ZipArchive* zip, Reading* reading) {
     }
 }
 
+size_t count_letters(std::string_view text) {
+    const auto starts_letter = [](unsigned char byte) { return byte != ' ' && byte != '\n' && (byte & 0xC0) != 0x80; };
+    return static_cast<size_t>(std::ranges::count_if(text, starts_letter));
+}
+
+// Reads only the member's start, since it may be a large video.
+bool is_picture(ZipArchive* zip, std::string_view name) {
+    bool has_signature = false;
+    zip->stream(name, [&has_signature](std::string_view piece) {
+        has_signature = is_image(piece);
+        return false;
+    });
+    return has_signature;
+}
+
+// Beside a caption, only large pictures count, so that a short letter is not reported for its logo.
+void add_pasted_scans(ZipArchive* zip, bool has_no_text, Reading* reading) {
+    for (const char* pattern : {"*/media/*", "pictures/*"}) {
+        for (const std::string& part : zip->find(pattern)) {
+            if (!has_no_text && !is_picture(zip, part)) continue;
+            const std::string picture = zip->read(part, kWholeMemberBytesMax);
+            if (is_image(picture) && (has_no_text || may_show_a_page(picture))) reading->add_embedded(picture);
+        }
+    }
+}
+
 }  // namespace
 
 bool read_package(std::string_view bytes, Reading* reading) {
@@ -133,17 +161,13 @@ bool read_package(std::string_view bytes, Reading* reading) {
     } else {
         reading->has_skipped = true;
     }
-    // A document without any text may be a pasted scan. Its title must not make it count as read.
-    const bool has_text = reading->text.find_first_not_of(" \n", start) != std::string::npos;
-    for (const char* pattern : {"docprops/core.xml", "meta.xml", "*/media/*", "pictures/*"}) {
-        if (has_text != std::string_view(pattern).ends_with(".xml")) continue;
-        for (const std::string& part : zip.find(pattern)) {
-            if (has_text) {
-                read_xml_text(member_of(&zip, part), kPropertiesDialect, reading);
-            } else if (const std::string picture = zip.read(part, kWholeMemberBytesMax); is_image(picture)) {
-                reading->add_embedded(picture);
-            }
-        }
+    const size_t letters = count_letters(std::string_view(reading->text).substr(start));
+    if (letters <= kStampLettersMax) add_pasted_scans(&zip, letters == 0, reading);
+    // The title of a pasted scan must not make it count as read.
+    if (letters == 0) return true;
+    for (const char* pattern : {"docprops/core.xml", "meta.xml"}) {
+        for (const std::string& part : zip.find(pattern))
+            read_xml_text(member_of(&zip, part), kPropertiesDialect, reading);
     }
     return true;
 }
