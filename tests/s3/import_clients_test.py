@@ -190,15 +190,17 @@ class FromMinio(ImportTest):
             return self.command(old, "rclone", "sync", "-v", "--stats=0", "--s3-upload-cutoff=6M", source, target,
                                 *flags, **remotes)
 
-        def client(name: str, *words: object) -> str:
+        def client(name: str, *words: object, **variables: str) -> str:
             program = CLIENTS / "bin" / name
             return self.command(old, program if program.exists() else name, *words, RESTIC_PASSWORD="secret",
                                 RESTIC_REPOSITORY=f"s3:{old.url}/restic", RESTIC_CACHE_DIR=str(self.home / "cache"),
                                 DVC_NO_ANALYTICS="1", DVC_TEST="true", AWS_DEFAULT_REGION="us-east-1",
-                                DVC_SITE_CACHE_DIR=str(self.home / "site-cache"))
+                                DVC_SITE_CACHE_DIR=str(self.home / "site-cache"), **variables)
 
         self.assertIn("Copied", rclone(files, "old:files"))
-        self.assertIn("upload:", client("aws", "s3", "sync", files, "s3://synced"))
+        # MinIO sends no 100 Continue for an empty body, and botocore then misreads the connection's next response.
+        self.assertIn("upload:", client("aws", "s3", "sync", files, "s3://synced",
+                                        BOTO_EXPERIMENTAL__NO_EMPTY_CONTINUE="true"))
         client("restic", "init")
         client("restic", "backup", files)
         client("git", "init")
