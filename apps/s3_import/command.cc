@@ -29,7 +29,7 @@ DEFINE_string(from_server, "",
               "URL of the MinIO or other S3 server to move with its history; replaces --from and --to");
 DEFINE_string(from_drive, "",
               "a drive of each of MinIO's erasure sets, comma-separated, to find the keys that its listings hide; "
-              "empty: they are not sought");
+              "empty: they are not sought, and --switch needs --accept=unlisted");
 DEFINE_string(migrate_accept, "", "kinds of loss that you accept, comma-separated, as the plan names them");
 DEFINE_bool(migrate_compare, false, "only compare both servers, version by version");
 DEFINE_bool(migrate_abandon, false, "delete the named buckets at the destination, if they have not been switched yet");

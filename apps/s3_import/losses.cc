@@ -14,9 +14,9 @@ namespace sandstore::s3_import {
 namespace {
 
 // In the order of Loss.
-constexpr std::array<std::string_view, 15> kLossNames = {
-    "acls",     "encryption",    "etags", "expiry", "hidden",  "kms",   "notifications", "replication",
-    "settings", "skipped-users", "sse-c", "tiers",  "uploads", "users", "veeam"};
+constexpr std::array<std::string_view, 16> kLossNames = {
+    "acls",     "encryption",    "etags", "expiry", "hidden",   "kms",     "notifications", "replication",
+    "settings", "skipped-users", "sse-c", "tiers",  "unlisted", "uploads", "users",         "veeam"};
 static_assert(kLossNames.size() == static_cast<size_t>(Loss::kVeeam) + 1);
 
 constexpr size_t kNamedBucketsMax = 5;

@@ -23,6 +23,7 @@ enum class Loss {
     kSkippedUsers,
     kCustomerKeys,
     kTiers,
+    kUnlisted,
     kUploads,
     kUsers,
     kVeeam,

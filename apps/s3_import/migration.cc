@@ -115,10 +115,6 @@ bool Migration::print_space() {
 
 void Migration::print_notes() {
     if (!server_.is_minio) return;
-    if (options_.drives.empty())
-        print_line(
-            "note: MinIO does not list a key p/q while an object p exists. Such keys were not sought: use "
-            "--from-drive");
     if (options_.source_access_key != options_.target_access_key)
         print_line("note: MinIO's root key is not copied. Its clients and presigned URLs need the same root key here");
     for (const Bucket* bucket : unopened()) {

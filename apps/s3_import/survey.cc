@@ -90,6 +90,9 @@ class Surveyor {
     }
 
     void visit_hidden_keys(const SourceBucket::Visitor& visit) {
+        lose(Loss::kUnlisted, source_.is_minio() && terms_.drives.empty(),
+             "buckets may have a key p/q beside an object p, which MinIO does not list; such keys were not sought, "
+             "and are copied only with --from-drive");
         ExternalSorter keys;
         find_hidden_keys(terms_.drives, source_.name(), [&keys](const std::string& key) { keys.add(key, ""); });
         keys.finish();

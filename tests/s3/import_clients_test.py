@@ -48,6 +48,7 @@ class FromMinio(ImportTest):
         self.mc(old, "admin", "user", "svcacct", "add", "old", "ada", "--access-key=ada-app", f"--secret-key={SECRET}")
         self.mc(old, "quota", "set", "old/plain", "--size=1GiB")
         self.assertIn("were not sought", self.migrate(old, new))
+        self.assertIn("not accepted: unlisted.", self.migrate(old, new, "--switch", status=1))
 
         put(old.s3, "mixed/p")  # This hides a key that has been copied.
         # As MinIO's replication does, this inserts a version before those that have been copied.
@@ -78,14 +79,14 @@ class FromMinio(ImportTest):
         put_parts(old.s3, "secrets/parts", x_amz_server_side_encryption="AES256")
         put_parts(old.s3, "secrets/kms-parts", x_amz_server_side_encryption="aws:kms")
         self.assertIn("loss encryption: 4 ", self.migrate(old, plain, status=1))
-        self.migrate(old, plain, "--switch", status=1)
+        self.migrate(old, plain, "--switch", "--accept=unlisted", status=1)
         self.assertEqual(plain.s3.keys("secrets"), [])
-        self.migrate(old, plain, "--switch", "--accept=encryption,etags")
+        self.migrate(old, plain, "--switch", "--accept=encryption,etags,unlisted")
 
         self.command(plain, SANDSTORE, "key", "master", self.home / "master.key")
         new = self.server(SANDSTORE_ENCRYPTION_KEY_FILE=str(self.home / "master.key"))
-        self.assertIn("not accepted: etags,kms.", self.migrate(old, new, "--switch", status=1))
-        self.migrate(old, new, "--switch", "--accept=etags,kms")
+        self.assertIn("not accepted: etags,kms,unlisted.", self.migrate(old, new, "--switch", status=1))
+        self.migrate(old, new, "--switch", "--accept=etags,kms,unlisted")
         for before, after in zip(snapshot(old.s3, "secrets"), snapshot(new.s3, "secrets"), strict=True):
             self.assertEqual(after, before | ({"etag": after["etag"]} if "kms" in before["Key"] else {}))
 
@@ -109,10 +110,10 @@ class FromMinio(ImportTest):
         old.s3.put("plain")
         self.mc(old, "admin", "user", "add", "old", "ada", SECRET)
         self.mc(old, "admin", "policy", "attach", "old", "readwrite", "--user=ada")
-        self.assertNotIn("--accept", self.migrate(old, new, "--dry-run"))
+        self.assertIn("The switch needs --accept=unlisted.", self.migrate(old, new, "--dry-run"))
         self.mc(old, "admin", "policy", "attach", "old", "consoleAdmin", "--user=ada")
-        self.assertIn("not accepted: skipped-users.", self.migrate(old, new, "--switch", status=1))
-        self.migrate(old, new, "--switch", "--accept=skipped-users")
+        self.assertIn("not accepted: skipped-users,unlisted.", self.migrate(old, new, "--switch", status=1))
+        self.migrate(old, new, "--switch", "--accept=skipped-users,unlisted")
 
     def test_a_history_that_spans_pages_keeps_its_order(self) -> None:
         old, new = self.minio(), self.server()
@@ -122,7 +123,7 @@ class FromMinio(ImportTest):
         for status in "Enabled", "Enabled", "Suspended", "Enabled", "Enabled":  # The first page ends with null.
             old.s3.versioning("long", status)
             put(old.s3, "long/key")
-        self.migrate(old, new, "--switch")
+        self.migrate(old, new, "--switch", "--accept=unlisted")
         wanted, present = (site.s3.get("long", {"versions": "", "prefix": "key"}).all("Version/VersionId")
                            for site in (old, new))
         self.assertEqual((present, wanted[2]), (wanted, "null"))
@@ -170,7 +171,7 @@ class FromMinio(ImportTest):
         finally:
             stop.set()
             writer.join()
-        self.migrate(old, new, "--switch", "--read-back", "--accept=uploads")
+        self.migrate(old, new, "--switch", "--read-back", "--accept=unlisted,uploads")
         self.assert_same(old, new, "mixed", "plain")
 
     def test_clients_notice_nothing(self) -> None:
@@ -219,7 +220,7 @@ class FromMinio(ImportTest):
         self.mc(old, "admin", "policy", "attach", "old", "readonly", "--user=ada")
         link = S3(old.port, "ada").presign("GET", "files/small", 3600)
 
-        self.migrate(old, new, "--switch")
+        self.migrate(old, new, "--switch", "--accept=unlisted")
         for bucket in "files", "synced", "models", "restic":
             for flags in [], ["--checksum"], ["--use-server-modtime", "--update"]:
                 self.assertNotRegex(rclone(f"old:{bucket}", f"new:{bucket}", *flags), "Copied|Updated|Deleted")
