@@ -14,6 +14,9 @@ class CostOfEventsTest(harness.ClusterTest):
         events, rows = self.events(), {}
         for chunks in CHUNKS, 10 * CHUNKS:
             events.grow_to(chunks)
+            # The checkpoint of the new chunks would otherwise follow a few seconds later, in the middle of an event.
+            for node in events.cluster.nodes:
+                self.assertEqual(events.cluster.sandstore("cluster", "snapshot", node.node_id).returncode, 0)
             for event in events.restart, events.election:
                 cost = event()
                 self.assertEqual(cost.listed, 0, event.__name__)
