@@ -26,7 +26,7 @@ MAY_BE_ABSENT = {"sandstore_messages_unexpected_total",
                  "sandstore_drive_up",  # With a supervisor.
                  "sandstore_backup_last_success_timestamp_seconds",  # After a backup.
                  *(f"sandstore_feed_{name}"
-                   for name in ("lag_seconds", "backlog", "set_aside", "gaps", "held_deletes")),
+                   for name in ("lag_seconds", "backlog", "set_aside", "gaps", "held_deletes", "conflicts")),
                  "sandstore_client_retries_total",  # After a retry.
                  "sandstore_background_job_failing", "sandstore_background_job_failures_total",  # After a job's round.
                  "sandstore_group_wal_append_bytes_total", "sandstore_group_wal_syncs_total",  # With a table.
