@@ -330,7 +330,8 @@ class SharedDrive(AccessTest):
 
         logo = ("-W", "300", "-H", "200")
         self.begin({"png.docx": document("Annex", "-png"), "jpeg.docx": document("Annex", "-jpeg"),
-                    "tiff.docx": document("Annex", "-tiff"), "bare.docx": document("", "-png", *logo),
+                    "tiff.docx": archive({"word/document.xml": "<t>Annex</t>", "word/media/a": b"II*\0" + bytes(200)}),
+                    "bare.docx": document("", "-png", *logo),
                     "logo.docx": document("Annex", "-png", *logo), "letter.docx": document("Annex", "-jpeg", *logo),
                     "report.docx": document("Annex " * 200, "-png"),
                     "slide.pptx": archive({"ppt/presentation.xml": "<a/>", "ppt/slides/slide1.xml": "<t>Annex</t>",
