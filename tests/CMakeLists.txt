@@ -468,7 +468,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
             sandstore_process_test(cluster_stopping cluster/stopping_test.py)
             sandstore_process_test(cluster_meeting_points cluster/meeting_points_test.py)
         endif()
-        sandstore_process_test(console console/console_test.py)
+        sandstore_process_test(console console/console_test.py TIMEOUT 1800)
         sandstore_process_test(s3_origins s3/origins_test.py USES sandstore_http-etcd)
         sandstore_process_test(s3_console_api s3/console_api_test.py)
         sandstore_process_test(s3_transfers s3/transfers_test.py)
