@@ -351,7 +351,7 @@ void KernelSizes::on_unreachable(uint64_t inode, Resize& resize, Context& contex
     resize.target.reset();
     for (HeldRead& held : std::exchange(resize.reads, {})) {
         if (held.end() >= bounds_[inode].latest && !held.bytes.empty()) {
-            mount_.calls.answer(held.read.call, pb::KernelReply(), context, std::move(held.bytes));
+            send_padded(inode, held.read, std::move(held.bytes), context);
         } else if (!std::exchange(held.read.is_last_attempt, true)) {
             mount_.reads.read_again(inode, held.read, context);
         } else {
@@ -397,12 +397,14 @@ void KernelSizes::begin_attempt(uint64_t inode, Resize& resize, Context& context
     if (waits_for_target_page(inode, resize, context)) return;
     const Bounds& bounds = bounds_[inode];
     resize.attempt = Attempt{.id = next_attempt_++, .target = *resize.target, .old_size = bounds.low};
-    const auto dropped = [this, inode, id = resize.attempt->id](const Message&, Context& turn) {
+    const Next padding_gone = [this, inode, id = resize.attempt->id](Context& turn) {
         Resize& now = resizes_.at(inode);
         --now.steps;
         if (now.attempt && now.attempt->id == id) now.attempt->is_dropped = true;
         advance(inode, turn);
     };
+    const auto dropped = [this, inode, size = resize.target->attributes.size(), padding_gone](
+                             const Message&, Context& turn) { after_readers(inode, size, padding_gone, turn); };
     ++resize.steps;
     send_step(pb::InodeStep::DROP_PAGES, inode, dropped, context);
     continue_attempt(inode, resize, context);

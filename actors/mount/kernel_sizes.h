@@ -24,6 +24,13 @@
 // 7. The size of a file that is not open on this mount is raised by a notification just before the reply, which
 //    keeps the pages. The one with the old end is dropped before the next open returns.
 //
+// A reader takes its page first and the size second, without a lock (filemap_read() in Linux). A page that is dropped
+// in between keeps its padding, and gets no later write. The thread that has filled a page is often preempted there,
+// because it wakes those that wait for the page. So:
+//
+// 8. A write or a refresh raises the size above the end of a short reply only when that reply's thread has moved on.
+//    The mount does not learn of a reader that finds the page in the cache.
+//
 // All other held calls end at the mount's timeout, and a change of size ends when no call waits for it. A read whose
 // size cannot be set fails with ESTALE.
 #pragma once
@@ -53,6 +60,7 @@ class KernelSizes : public MountPart {
     void note_written_bytes(uint64_t inode, uint64_t offset, std::string_view bytes, bool appends);  // Includes that.
     // The kernel asks for security.capability before each write, when it has chosen the offset.
     void note_coming_write(uint64_t inode);
+    void note_call(const Call& call);  // It may show that its thread has moved on (rule 8).
     void begin_truncation(uint64_t inode);
     void end_truncation(uint64_t inode, std::optional<uint64_t> size, Context& context);  // No size: it has failed.
     void forget(uint64_t inode);
@@ -72,6 +80,8 @@ class KernelSizes : public MountPart {
     // The kernel caches an append at the size that it knows, although the cluster may put it after those of other
     // clients. So if the file has readers, the append's pages are dropped before the reply raises that size.
     void answer_append(const Call& call, uint64_t inode, uint64_t offset, uint64_t end, Context& context);
+    // Answers any other write(2) that has been accepted.
+    void answer_write(const Call& call, uint64_t inode, uint64_t end, Context& context);
     // Keeps the change that InodeStep.LOCK has caused, until the size is set.
     void hold_lock(const Call& call, uint64_t inode, Context& context);
     // Answers a step's lookup of a file by its number. Returns false for other names.
@@ -100,7 +110,7 @@ class KernelSizes : public MountPart {
         uint64_t high = 0;
         uint64_t latest = 0;                   // If the kernel has applied all replies in order.
         std::optional<uint64_t> coming_write;  // The size that a write may have taken, until it arrives.
-        uint64_t unanswered_end = 0;           // Of an append in answer_append().
+        uint64_t unanswered_end = 0;           // Of a write in answer_append() or answer_write().
         uint64_t first_call = 0;               // The sizes that earlier calls have found are superseded.
         std::optional<uint64_t> unseen;        // The result of this mount's last change, until a probe has shown it.
         uint32_t truncations = 0;              // In flight.
@@ -111,6 +121,14 @@ class KernelSizes : public MountPart {
 
         File::Read read;
         Payload bytes;
+    };
+    // A short reply whose thread may not have taken the size yet.
+    struct PaddedRead {
+        uint64_t call = 0;
+        uint64_t inode = 0;
+        uint64_t end = 0;
+        std::optional<uint64_t> cpu_ms;  // The thread's CPU time at the first probe.
+        uint64_t blocked_since_us = 0;  // All probes since then have found the thread blocked. 0: the last one did not.
     };
     struct HeldReply {
         Call call;
@@ -187,6 +205,7 @@ class KernelSizes : public MountPart {
     // kernel_sizes_appends.cc
     uint64_t page_bytes() const;
     uint64_t page_of(uint64_t offset) const { return offset / page_bytes() * page_bytes(); }
+    Next hold_write(const Call& call, uint64_t inode, uint64_t end);  // Returns the function that answers it.
     uint64_t safe_end(uint64_t inode, const Resize& resize);
     bool would_expose_append(uint64_t inode, const Resize& resize);
     bool has_appender(uint64_t inode) const;
@@ -198,7 +217,14 @@ class KernelSizes : public MountPart {
     void unblock_writer(uint64_t inode, Resize& resize, Context& context);
     void send_short_read(uint64_t inode, const File::Read& read, Payload bytes, Context& context);
 
-    std::map<uint64_t, Bounds> bounds_;  // Of the regular files that the kernel knows.
+    // kernel_sizes_readers.cc
+    void send_padded(uint64_t inode, const File::Read& read, Payload bytes, Context& context);
+    // Runs `next` when rule 8 allows this size, which is usually at once.
+    void after_readers(uint64_t inode, uint64_t size, const Next& next, Context& context, uint64_t waited_us = 0);
+    static bool has_taken_size(const pb::ThreadState& state, PaddedRead* read, const Context& context);
+
+    std::map<uint64_t, Bounds> bounds_;            // Of the regular files that the kernel knows.
+    std::map<uint32_t, PaddedRead> padded_reads_;  // By thread.
     std::map<uint64_t, Resize> resizes_;
     uint64_t next_attempt_ = 1;
 };

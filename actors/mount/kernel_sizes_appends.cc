@@ -44,19 +44,29 @@ void KernelSizes::answer_append(const Call& call, uint64_t inode, uint64_t offse
         const auto dropped = [next](const Message&, Context& last) { next(last); };
         mount_.requests.ask_kernel(std::move(request), dropped, turn, mount_.settings.timeout_us());
     };
-    const Next answer = [this, call, inode](Context& turn) {
-        bounds_[inode].unanswered_end = 0;
-        mount_.calls.answer(call, pb::Status(), turn);
-    };
-    mount_.calls.end_stall(call);
-    bounds_[inode].unanswered_end = end;
+    const Next answer = hold_write(call, inode, end);
     // A page that is written in part becomes readable only if it was cached before.
     const uint64_t first = page_of(offset);
     const uint64_t whole = std::exchange(file.may_cache_end, false) ? first + page_bytes() : first;
     const uint64_t rest = std::max(whole, page_of(offset + page_bytes() - 1));
-    drop(
-        first, whole, [drop, answer, rest, last = page_of(end)](Context& turn) { drop(rest, last, answer, turn); },
-        context);
+    const Next drop_rest = [drop, answer, rest, last = page_of(end)](Context& turn) { drop(rest, last, answer, turn); };
+    // The readers come first: one that has its reply may still hold the page's lock, at which the drop would end.
+    after_readers(
+        inode, end, [drop, drop_rest, first, whole](Context& turn) { drop(first, whole, drop_rest, turn); }, context);
+}
+
+void KernelSizes::answer_write(const Call& call, uint64_t inode, uint64_t end, Context& context) {
+    if (!mount_.files.at(inode).has_reader) return mount_.calls.answer(call, pb::Status(), context);
+    after_readers(inode, end, hold_write(call, inode, end), context);
+}
+
+KernelSizes::Next KernelSizes::hold_write(const Call& call, uint64_t inode, uint64_t end) {
+    mount_.calls.end_stall(call);
+    bounds_[inode].unanswered_end = end;
+    return [this, call, inode](Context& turn) {
+        bounds_[inode].unanswered_end = 0;
+        mount_.calls.answer(call, pb::Status(), turn);
+    };
 }
 
 // --- Appends by other clients
@@ -169,7 +179,7 @@ void KernelSizes::send_short_read(uint64_t inode, const File::Read& read, Payloa
     const uint64_t page = page_of(size);
     if (file != nullptr && file->writers > 0 && read.offset <= page && size <= read.offset + bytes.size())
         file->last_page.set_end(page, bytes.slice(page - read.offset, size - page).to_string(), page_bytes());
-    mount_.calls.answer(read.call, pb::KernelReply(), context, std::move(bytes));
+    send_padded(inode, read, std::move(bytes), context);
 }
 
 void KernelSizes::read_last_page(uint64_t inode, uint64_t size, Then then, Context& context) {
@@ -216,7 +226,7 @@ void KernelSizes::unblock_writer(uint64_t inode, Resize& resize, Context& contex
     resize.reads.erase(held);
     // Only read-ahead asks for several pages. After an error, the kernel asks for those that it needs, one at a time.
     if (!bytes) return mount_.calls.answer(read.call, make_status(pb::STATUS_ESTALE), context);
-    mount_.calls.answer(read.call, pb::KernelReply(), context, Payload::copy_of(*bytes));
+    send_padded(inode, read, Payload::copy_of(*bytes), context);
     mount_.watch.invalidate(inode, context);
     mount_.watch.send_invalidations(context);
 }

@@ -63,6 +63,7 @@ void MountCalls::on_kernel_call(Message message, Context& context) {
     const bool is_new = calls_.emplace(call.number, call).second;
     SANDSTORE_CHECK(is_new, "call ", call.number, " arrives twice");
     mount_.names.note_call(request, context);
+    mount_.sizes.note_call(call);
     next_call_ = std::max(next_call_, call.number + 1);
     const pb::At& asked = request.question().stat().at();
     if (request.question().has_stat()) stats_.emplace(call.number, name_of(asked));
@@ -174,6 +175,11 @@ std::vector<MountCall> MountCalls::lookups_before(uint64_t time_us) const {
             lookups.push_back(call->second);
     }
     return lookups;
+}
+
+bool MountCalls::has_later_call(const Call& call, const std::function<bool(const Call&)>& counts) const {
+    return std::any_of(calls_.upper_bound(call.number), calls_.end(),
+                       [&](const auto& later) { return later.second.thread == call.thread && counts(later.second); });
 }
 
 // --- Timeouts and signals --------------------------------------------------------------------------------------------

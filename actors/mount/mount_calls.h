@@ -34,6 +34,8 @@ class MountCalls : public MountPart {
     size_t count() const { return calls_.size(); }
     uint64_t next_number() const { return next_call_; }
     std::vector<Call> lookups_before(uint64_t time_us) const;  // The unanswered ones that began before this time.
+    // Whether the call's thread has made another one since that `counts` and has no answer yet.
+    bool has_later_call(const Call& call, const std::function<bool(const Call&)>& counts) const;
     // The call may give the kernel an inode.
     void note_finding(const Call& call) { finding_.insert(call.number); }
     bool is_finding_before(uint64_t number) const { return !finding_.empty() && *finding_.begin() < number; }

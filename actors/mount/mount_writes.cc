@@ -106,7 +106,7 @@ bool MountWrites::try_write(const HeldWrite& write, Context& context) {
         mount_.sizes.note_written_bytes(inode, request.offset(), view, appends);
         store(inode, context);
         appends ? mount_.sizes.answer_append(call, inode, request.offset(), request.offset() + view.size(), context)
-                : mount_.calls.answer(call, pb::Status(), context);
+                : mount_.sizes.answer_write(call, inode, request.offset() + view.size(), context);
         return true;
     }
     // No close(2) may follow, so munmap(2) and umount(2) have to wait. If the cluster is down, the bytes stay buffered.

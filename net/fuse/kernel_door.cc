@@ -137,9 +137,11 @@ uint64_t KernelDoor::ask(pb::KernelCall call, Payload bytes, Answer answer) {
     const bool may_get_timeout = call.question().has_stat() || call.has_open() || call.has_list() || call.has_change();
     const uint32_t thread = may_get_timeout ? call.thread() : 0;
     if (thread != 0) awaiting_timeouts_.insert(thread);
+    const uint32_t reader = call.read().fills_cache() ? call.thread() : 0;
+    if (reader != 0) awaiting_pages_.insert(reader);
     const auto began = std::chrono::steady_clock::now();
     dispatcher_.ask(Address(pb::ACTOR_MOUNT), message_of(std::move(call), std::move(bytes)), timeout_us,
-                    [this, number, began, thread, answer = std::move(answer)](Message reply) {
+                    [this, number, began, thread, reader, answer = std::move(answer)](Message reply) {
                         --unanswered_;
                         lock_requests_.erase(number);
                         if (reply->has_kernel_reply()) show_owner(reply->mutable_kernel_reply());
@@ -150,6 +152,7 @@ uint64_t KernelDoor::ask(pb::KernelCall call, Payload bytes, Answer answer) {
                             raise_size(given.attributes().inode(), given.offset());
                         answer(std::move(reply));
                         if (thread != 0) awaiting_timeouts_.erase(awaiting_timeouts_.find(thread));
+                        if (reader != 0) awaiting_pages_.erase(awaiting_pages_.find(reader));
                         if (interrupts_.end(number) && std::chrono::steady_clock::now() - began >= kLongCall)
                             let_caller_exit();
                     });
@@ -189,6 +192,8 @@ pb::KernelReply KernelDoor::probe_threads(const pb::ForgetCached& request) const
         // This request can overtake the MountActor's reply to the thread, which then still sleeps in its call.
         if (state.activity() != pb::ThreadState::UNKNOWN && awaiting_timeouts_.contains(thread))
             state.set_activity(pb::ThreadState::RUNNING);
+        if (state.activity() == pb::ThreadState::IDLE && awaiting_pages_.contains(thread))
+            state.set_activity(pb::ThreadState::BLOCKED);
     }
     return reply;
 }

@@ -131,7 +131,8 @@ class KernelDoor final : public Port {
     std::vector<std::string> inherited_requests_;    // The other process's, until resume().
     size_t unanswered_ = 0;
     std::unordered_multiset<uint32_t>
-        awaiting_timeouts_;  // The threads of unanswered calls whose replies can have one.
+        awaiting_timeouts_;                             // The threads of unanswered calls whose replies can have one.
+    std::unordered_multiset<uint32_t> awaiting_pages_;  // Those of unanswered reads that fill the cache.
 };
 
 }  // namespace sandstore

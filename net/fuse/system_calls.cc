@@ -4,6 +4,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <chrono>
@@ -15,6 +16,7 @@
 #include <map>
 #include <sstream>
 #include <string>
+#include <string_view>
 #include <system_error>
 #include <thread>
 
@@ -85,6 +87,16 @@ bool may_test_for_file(pid_t thread) {
     }
 }
 
+// Whether a blocked thread waits for a FUSE file's inode lock, in a system call that stores no name and holds no page.
+// If a kernel has other names for these functions, the mount only takes longer to tell that the thread has moved on.
+bool waits_for_file_lock(pid_t thread) {
+    constexpr std::array<std::string_view, 5> kFunctions = {"fuse_file_write_iter", "fuse_cache_write_iter",
+                                                            "fuse_file_llseek", "fuse_fsync", "fuse_flush"};
+    std::string function;
+    std::ifstream(str_cat("/proc/", thread, "/wchan")) >> function;
+    return std::ranges::find(kFunctions, function) != kFunctions.end();
+}
+
 }  // namespace
 
 bool overrides_append(pid_t thread) {
@@ -146,6 +158,7 @@ pb::ThreadState state_of(pid_t thread) {
         if (kill(thread, 0) != 0 && errno == ESRCH) state.set_activity(pb::ThreadState::IDLE);
         return state;
     }
+    if (letter == 'D' && waits_for_file_lock(thread)) letter = 'S';
     state.set_activity(letter == 'R'   ? pb::ThreadState::RUNNING
                        : letter == 'D' ? pb::ThreadState::BLOCKED
                                        : pb::ThreadState::IDLE);

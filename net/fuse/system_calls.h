@@ -20,7 +20,8 @@ std::optional<bool> has_fatal_signal(pid_t thread);
 // Returns nothing if /proc does not tell.
 std::optional<pb::KernelCall::Privileges> privileges_of(pid_t thread);
 
-// The activity is UNKNOWN if /proc does not tell.
+// The activity is UNKNOWN if /proc does not tell. A thread that waits for its turn to write, seek or sync a FUSE file
+// counts as IDLE.
 pb::ThreadState state_of(pid_t thread);
 
 // Returns true if the thread's process has no shared mapping of a file with this inode number. Unlike the others, this

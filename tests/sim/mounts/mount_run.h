@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -48,7 +49,11 @@ class MountRun {
     void paused_lock_holder();
     void paused_log_writer();
     void undisturbed_pause();
-    void resized_under_readers();  // This and the next three are in mount_run_others.cc.
+    void resized_under_readers();  // This and the next seven are in mount_run_others.cc.
+    void appended_under_slow_reader();
+    void extended_under_slow_reader();
+    void grown_under_slow_reader();
+    void busy_reader();  // It needs run_without_faults().
     void growing_under_visitors();
     void moved_under_writer();
     void evicted_holder();
@@ -74,6 +79,7 @@ class MountRun {
 
     void change_tree(SimKernel& kernel, const std::string& path);
     void disturb();
+    void grow_under_slow_reader(unsigned flags, const std::function<void(const std::string&, const File&)>& grow);
     std::string new_directory();
     void pass_some_time();
     void cut_off(const SimKernel& kernel, bool requests_too);

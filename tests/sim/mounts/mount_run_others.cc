@@ -46,6 +46,65 @@ void MountRun::resized_under_readers() {
     two_->close(reader);
 }
 
+// The reader has the padded last page when `grow` gets the file's path and a descriptor with these flags.
+void MountRun::grow_under_slow_reader(unsigned flags,
+                                      const std::function<void(const std::string&, const File&)>& grow) {
+    const std::string path = new_name();
+    put(*one_, path, "old");
+    const File reader = must_open(*two_, path, 0);
+    const File other = must_open(*two_, path, flags);
+    pass_some_time();
+    two_->begin_slow_read(reader, 0, random_.below(random_.below(4) == 0 ? 1000 : 2 * kSecond));
+    grow(path, other);
+    require(two_->end_slow_read().find('\0') == std::string::npos, "a slow reader got zeros that nobody wrote");
+    two_->close(other);
+    two_->close(reader);
+}
+
+// The first append makes the mount drop the page, so the second one does not reach it.
+void MountRun::appended_under_slow_reader() {
+    grow_under_slow_reader(SimKernel::kWrite | SimKernel::kAppend, [this](const std::string&, const File& log) {
+        for (const char* line : {"one", "two"}) require_ok(two_->write(log, 0, line), "append");
+    });
+}
+
+void MountRun::extended_under_slow_reader() {
+    grow_under_slow_reader(SimKernel::kWrite, [this](const std::string& path, const File& file) {
+        put(*one_, path, "new");
+        cluster_.runtime().run_for(kSecond / 2);  // The page is invalidated.
+        require_ok(two_->write(file, 3, "more"), "write");
+    });
+}
+
+void MountRun::grown_under_slow_reader() {
+    grow_under_slow_reader(0, [this](const std::string& path, const File&) {
+        put(*one_, path, files_[path] = "old and new");
+        expect_at_open(*two_, path);
+    });
+}
+
+// A reader that computes after its read never sleeps, and makes no further call.
+void MountRun::busy_reader() {
+    SimRuntime& runtime = cluster_.runtime();
+    const File log = must_open(*two_, new_name(), kCreateToWrite | SimKernel::kAppend);
+    const auto time_to_append = [&] {
+        const uint64_t began_us = runtime.now_us();
+        require_ok(two_->write(log, 0, "a"), "append");
+        return runtime.now_us() - began_us;
+    };
+    time_to_append();
+    two_->busy_threads_cpu_ms = 0;
+    two_->read(log);
+    runtime.schedule(
+        kSecond / 5, [this] { two_->busy_threads_cpu_ms = 2; }, two_->id());
+    require(time_to_append() < kSecond / 2, "an append waited for a reader that had run");
+    two_->read(log);
+    require(time_to_append() < SimKernel::kTimeoutUs, "an append waited too long for a starved reader");
+    require(time_to_append() < kSecond / 2, "a starved reader delayed two appends");
+    two_->busy_threads_cpu_ms.reset();
+    two_->close(log);
+}
+
 // The last reader often closes the file while its size is being set, and the file sometimes has a new name by then.
 void MountRun::growing_under_visitors() {
     std::string path = new_name();

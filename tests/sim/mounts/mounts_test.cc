@@ -35,6 +35,22 @@ TEST(SimMounts, overlapping_readers_see_no_padding) {
     }
 }
 
+TEST(SimMounts, a_slow_reader_sees_no_padding_unless_the_bug_is_injected) {
+    const uint64_t first = number_from_environment("SANDSTORE_MOUNT_FIRST_SEED", 1);
+    for (const auto scenario : {&MountRun::appended_under_slow_reader, &MountRun::extended_under_slow_reader,
+                                &MountRun::grown_under_slow_reader}) {
+        for (uint64_t seed = first; seed < first + number_from_environment("SANDSTORE_MOUNT_SEEDS", 20) / 5; ++seed)
+            EXPECT_EQ(MountRun(seed).run(kScenariosPerSeed / 4, scenario), "") << "seed " << seed;
+        planted_fault = "size-grows-under-reader";
+        EXPECT_EQ(MountRun(1).run(kScenariosPerSeed, scenario), "a slow reader got zeros that nobody wrote");
+        planted_fault.clear();
+    }
+}
+
+TEST(SimMounts, a_busy_reader_delays_an_append_for_a_limited_time) {
+    EXPECT_EQ(MountRun(1).run_without_faults(&MountRun::busy_reader), "");
+}
+
 TEST(SimMounts, readers_that_come_and_go_follow_a_growing_file) {
     const uint64_t first = number_from_environment("SANDSTORE_MOUNT_FIRST_SEED", 1);
     for (uint64_t seed = first; seed < first + number_from_environment("SANDSTORE_MOUNT_SEEDS", 20) / 5; ++seed) {

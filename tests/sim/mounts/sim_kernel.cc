@@ -500,7 +500,10 @@ pb::StatusCode SimKernel::write(const File& file, uint64_t offset, const std::st
         const bool is_whole = at % kPageBytes == 0 && at + kPageBytes <= offset + bytes.size();
         if (is_whole) inode.pages[at / kPageBytes].resize(kPageBytes);
         const auto page = inode.pages.find(at / kPageBytes);
-        if (page != inode.pages.end()) page->second[at % kPageBytes] = bytes[at - offset];
+        if (page == inode.pages.end()) continue;
+        if (slow_read_.inode == file.inode && slow_read_.page == page->first && slow_read_.bytes == page->second)
+            slow_read_.bytes[at % kPageBytes] = bytes[at - offset];
+        page->second[at % kPageBytes] = bytes[at - offset];
     }
     if (bytes.size() > 64 * kPageBytes) inode.pages.clear();
     pb::KernelCall request;

@@ -63,6 +63,14 @@ class SimKernel final : public Port {
         uint64_t version = 0;
     };
 
+    // A read(2) whose thread has filled a page, and is preempted before it takes the size.
+    struct SlowRead {
+        uint64_t inode = 0;
+        uint64_t page = 0;
+        std::string bytes;                  // Of its page, which gets the writes for as long as it is cached.
+        std::optional<std::string> copied;  // What the program got.
+    };
+
     SimKernel(SimCluster& cluster, std::string id, uint64_t seed, bool async_close);
     const std::string& id() const { return id_; }
     void handle(Message message) override;
@@ -71,6 +79,9 @@ class SimKernel final : public Port {
     uint64_t lookups() const { return lookups_; }  // How many the paths of system calls have caused.
     SlowStat begin_slow_stat(uint64_t inode);
     void end_slow_stat(const SlowStat& stat);
+    // The thread continues after `delay_us`. That is at once if the mount cannot see threads, and so cannot wait.
+    void begin_slow_read(const File& file, uint64_t page, uint64_t delay_us);
+    std::string end_slow_read();  // Waits for it, and returns its bytes.
 
     File open(const std::string& path, unsigned flags, uint32_t uid = 0, uint32_t mode = 0644);
     pb::StatusCode close(const File& file);
@@ -155,7 +166,7 @@ class SimKernel final : public Port {
     void adopt(const pb::KernelReply& reply, uint64_t version, std::function<void()> done);
     void drop_pages(uint64_t inode, uint64_t first, uint64_t last, std::function<void()> done);
     void begin_getattr(uint64_t inode, bool is_own, Done done, uint32_t thread = 0);
-    void begin_fill(const File& file, uint64_t page, Done done);
+    void begin_fill(const File& file, uint64_t page, Done done, uint32_t thread = 0);
     void run_reader(const File& file, bool stats);
     bool note_reader_failure(const Message& reply);  // Returns whether it is one.
     void run_visitor();
@@ -213,6 +224,7 @@ class SimKernel final : public Port {
     std::string visited_path_;  // Empty: the visitors are to stop.
     uint64_t visited_size_min_ = 0;
     int readers_ = 0;
+    SlowRead slow_read_;
     std::string readers_fault_;
 };
 

@@ -64,9 +64,10 @@ void SimKernel::begin_getattr(uint64_t inode, bool is_own, Done done, uint32_t t
     });
 }
 
-void SimKernel::begin_fill(const File& file, uint64_t page, Done done) {
+void SimKernel::begin_fill(const File& file, uint64_t page, Done done, uint32_t thread) {
     inodes_.at(file.inode).reading.insert(page);
     pb::KernelCall request;
+    request.set_thread(thread);
     request.mutable_read()->set_handle(file.handle);
     request.mutable_read()->set_offset(page * kPageBytes);
     request.mutable_read()->set_length(kPageBytes);

@@ -1,4 +1,5 @@
 // The part of SimKernel that shows its threads to the mount, and lets a scenario delay one of them.
+#include <algorithm>
 #include <utility>
 
 #include "runtime/message_of.h"
@@ -39,6 +40,31 @@ SimKernel::SlowStat SimKernel::begin_slow_stat(uint64_t inode) {
 void SimKernel::end_slow_stat(const SlowStat& stat) {
     if (await(stat.call) == pb::STATUS_OK) adopt((*stat.call->reply)->kernel_reply(), stat.version, nullptr);
     storing_.erase(storing_.find(stat.thread));
+}
+
+void SimKernel::begin_slow_read(const File& file, uint64_t page, uint64_t delay_us) {
+    const uint32_t thread = next_thread_++;
+    const auto copy = [this, thread] {
+        const uint64_t size = inodes_.at(slow_read_.inode).attributes.size();
+        slow_read_.copied = slow_read_.bytes.substr(0, size - std::min(size, slow_read_.page * kPageBytes));
+        storing_.erase(storing_.find(thread));
+    };
+    const auto fill = [&](const Done& done) {
+        const auto filled = [&, done](const Message& reply) {
+            slow_read_ = {.inode = file.inode, .page = page, .bytes = inodes_.at(file.inode).pages[page]};
+            storing_.insert(thread);
+            shows_threads_ ? cluster_.runtime().schedule(delay_us, copy, id_) : copy();
+            done(reply);
+        };
+        begin_fill(file, page, filled, thread);
+    };
+    if (wait_for(fill).status().code() != pb::STATUS_OK) throw MountViolation("a read has failed");
+}
+
+std::string SimKernel::end_slow_read() {
+    if (!cluster_.runtime().run_until([this] { return slow_read_.copied.has_value(); }, 10 * kTimeoutUs))
+        throw MountViolation("a slow read has not ended");
+    return std::exchange(slow_read_, {}).copied.value_or("");
 }
 
 }  // namespace sandstore

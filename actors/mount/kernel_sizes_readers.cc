@@ -1,0 +1,87 @@
+// Rule 8 of kernel_sizes.h: waiting for the readers that may hold a padded page.
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "actors/mount/mount.h"
+#include "runtime/planted.h"
+
+namespace sandstore {
+
+namespace {
+
+constexpr size_t kPaddedReadsMax = 256;
+constexpr uint64_t kReaderPauseUs = 100;
+constexpr uint64_t kReaderPauseMaxUs = 5'000;
+// A reader that gets no CPU time at all must not stop the file's writers for ever.
+constexpr uint64_t kReaderWaitMaxUs = 5'000'000;
+// The way from the reply to the size takes microseconds. The times are rounded down, so this is at least 1 ms.
+constexpr uint64_t kTakenSizeCpuMs = 2;
+// A blocked reader may be waiting for the page of the very write that is held, in its next system call.
+constexpr uint64_t kReaderBlockedMaxUs = 20'000;
+
+// A read or a close can be that of an earlier system call.
+bool follows_reads(const MountCall& call) {
+    return call.kind != pb::KernelCall::kRead && call.kind != pb::KernelCall::kClose;
+}
+
+}  // namespace
+
+void KernelSizes::note_call(const Call& call) {
+    if (follows_reads(call)) padded_reads_.erase(call.thread);
+}
+
+void KernelSizes::send_padded(uint64_t inode, const File::Read& read, Payload bytes, Context& context) {
+    // Thread 0 is in another PID namespace. Read-ahead can be answered after its thread has moved on.
+    const bool may_be_waiting = read.call.thread != 0 && !mount_.calls.has_later_call(read.call, follows_reads);
+    if (may_be_waiting && padded_reads_[read.call.thread].call <= read.call.number)
+        padded_reads_[read.call.thread] = {.call = read.call.number, .inode = inode, .end = read.offset + bytes.size()};
+    const auto call_of = [](const auto& padded) { return padded.second.call; };
+    if (padded_reads_.size() > kPaddedReadsMax)
+        padded_reads_.erase(std::ranges::min_element(padded_reads_, {}, call_of));
+    mount_.calls.answer(read.call, pb::KernelReply(), context, std::move(bytes));
+}
+
+void KernelSizes::after_readers(uint64_t inode, uint64_t size, const Next& next, Context& context, uint64_t waited_us) {
+    pb::ForgetCached request;
+    std::map<uint32_t, uint64_t> calls;
+    for (const auto& [thread, read] : padded_reads_) {
+        if (read.inode != inode || read.end >= size) continue;
+        request.add_probed_threads(thread);
+        calls[thread] = read.call;
+    }
+    if (calls.empty() || planted("size-grows-under-reader")) return next(context);
+    const auto probed = [this, inode, size, next, waited_us, calls = std::move(calls)](const Message& reply,
+                                                                                       Context& turn) {
+        bool waits = false;
+        for (const pb::ThreadState& state : reply->kernel_reply().threads()) {
+            const auto found = padded_reads_.find(state.thread());
+            if (found == padded_reads_.end()) continue;
+            const bool is_probed = found->second.call == calls.at(state.thread());
+            if (is_probed && (has_taken_size(state, &found->second, turn) || waited_us >= kReaderWaitMaxUs)) {
+                padded_reads_.erase(found);
+            } else {
+                waits = true;
+            }
+        }
+        if (!waits) return next(turn);
+        const uint64_t pause_us = std::clamp(waited_us / 2, kReaderPauseUs, kReaderPauseMaxUs);
+        const auto again = [this, inode, size, next, total_us = waited_us + pause_us](Context& later) {
+            after_readers(inode, size, next, later, total_us);
+        };
+        mount_.requests.after(pause_us, again, turn);
+    };
+    mount_.requests.ask_kernel(std::move(request), probed, context, kNoTimeoutUs);
+}
+
+// Between its page and the size a reader is runnable, or blocked while other threads take turns with the page's lock.
+bool KernelSizes::has_taken_size(const pb::ThreadState& state, PaddedRead* read, const Context& context) {
+    const bool is_blocked = state.activity() == pb::ThreadState::BLOCKED;
+    if (!is_blocked && state.activity() != pb::ThreadState::RUNNING) return true;
+    if (!read->cpu_ms) read->cpu_ms = state.user_cpu_ms();
+    if (!is_blocked || read->blocked_since_us == 0) read->blocked_since_us = is_blocked ? context.now_us() : 0;
+    const bool stays_blocked = is_blocked && context.now_us() >= read->blocked_since_us + kReaderBlockedMaxUs;
+    return stays_blocked || state.user_cpu_ms() >= *read->cpu_ms + kTakenSizeCpuMs;
+}
+
+}  // namespace sandstore
