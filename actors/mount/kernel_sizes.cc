@@ -18,6 +18,8 @@ constexpr uint64_t kSizeStepTimeoutUs = 1'000'000;
 // An early reply to a lookup costs only a request for the attributes. Without any hold, a program that keeps looking
 // the name up would make the kernel ignore every refresh.
 constexpr uint64_t kLookupHoldMaxUs = 100'000;
+// Without the inode lock, a steady writer can make the kernel ignore every refresh.
+constexpr uint64_t kUnlockedHoldMaxUs = 1'000'000;
 constexpr uint32_t kSizeFailuresMax = 64;
 // The kernel ignores attributes while a write extends the file, and that write may be waiting for a held read.
 constexpr uint32_t kFailuresBesideAppendMax = 8;
@@ -26,6 +28,11 @@ constexpr int kStepThreadsMax = 8;
 
 pb::Status unknown_size_status() {
     return make_status(pb::STATUS_ESTALE, "the file was shortened, and the kernel has not adopted its new size");
+}
+
+// Rule 9. The kernel never ignores the reply to a change.
+uint64_t size_needed_by(const MountCall& call, uint64_t stored_size) {
+    return call.kind == pb::KernelCall::kQuestion && !planted("write-supersedes-found-size") ? stored_size : 0;
 }
 
 }  // namespace
@@ -69,6 +76,8 @@ void KernelSizes::note_write(uint64_t inode, uint64_t end, uint64_t append_offse
     const auto found = resizes_.find(inode);
     // The kernel's inode lock orders a write after the whole of a truncation.
     if (std::exchange(bounds.is_truncated, false) && found == resizes_.end()) bounds.low = bounds.high = bounds.latest;
+    bounds.seen = append_offset != 0 ? append_offset : bounds.low;
+    if (planted("unfinished-write-counted")) bounds.seen = std::max(bounds.seen, end);
     bounds.unseen = end > bounds.low ? std::optional(end) : std::nullopt;
     bounds.coming_write.reset();
     // While the lock is on its way, an append may be going by a size that another client has lowered.
@@ -143,15 +152,30 @@ bool KernelSizes::must_hold(const pb::Attributes& attributes) const {
            (found->second.low != attributes.size() || found->second.high != attributes.size());
 }
 
-void KernelSizes::hold_reply(const Call& call, const pb::Attributes& attributes, bool is_entry, Release release,
-                             Context& context) {
+bool KernelSizes::is_overtaken(const Call& call, uint64_t inode, uint64_t stored_size) const {
+    const auto found = bounds_.find(inode);
+    const File* file = mount_.files.find_file(inode);
+    return found != bounds_.end() && file != nullptr && file->has_reader && call.number < found->second.first_call &&
+           !found->second.has_reached(size_needed_by(call, stored_size));
+}
+
+bool KernelSizes::has_overtaken_reply(uint64_t inode, const Resize& resize) const {
+    const Bounds& bounds = bounds_.at(inode);
+    return std::ranges::any_of(resize.replies, [&bounds](const HeldReply& reply) {
+        return reply.as_of_call < bounds.first_call && !bounds.has_reached(reply.size_min);
+    });
+}
+
+void KernelSizes::hold_reply(const Call& call, const pb::Attributes& attributes, uint64_t stored_size, bool is_entry,
+                             Release release, Context& context) {
     const uint64_t inode = attributes.inode();
     Resize& resize = resizes_[inode];
     if (call.number >= bounds_[inode].first_call && call.number >= resize.newest_call && !resize.lock.is_in_flight()) {
         resize.newest_call = call.number + 1;
         resize.target = Target{attributes, call.known, resize.newest_call};
     }
-    resize.replies.push_back({call, call.number, attributes.size(), std::move(release)});
+    resize.replies.push_back(
+        {call, call.number, attributes.size(), std::move(release), size_needed_by(call, stored_size)});
     if (call.kind != pb::KernelCall::kQuestion) {
         limit_hold(inode, call, kSizeStepTimeoutUs, context);  // The change is applied, so it must not time out.
     } else if (is_entry && !planted("held-lookup-blocks-probe")) {
@@ -215,7 +239,8 @@ void KernelSizes::read_again(uint64_t inode, Resize& resize, uint64_t size, Cont
 void KernelSizes::release_replies(uint64_t inode, Resize& resize, uint64_t next_call, Context& context) {
     const Bounds& bounds = bounds_[inode];
     for (HeldReply& reply : std::exchange(resize.replies, {})) {
-        if (reply.as_of_call >= next_call) {
+        const bool gives_up = next_call == UINT64_MAX;
+        if (!gives_up && (reply.as_of_call >= next_call || !bounds.has_reached(reply.size_min))) {
             resize.replies.push_back(std::move(reply));
         } else {
             const bool is_same = reply.size == bounds.low && reply.size == bounds.high;
@@ -230,8 +255,11 @@ void KernelSizes::advance(uint64_t inode, Context& context) {
     Resize& resize = resizes_.at(inode);
     Bounds& bounds = bounds_[inode];
     send_safe_reads(inode, resize, context);
-    release_early(
-        inode, resize, [this](const Call& call) { return mount_.calls.has_ended(call); }, context);
+    const auto is_due = [&](const Call& call) {
+        const bool may_starve = resize.lock.phase == Lock::Phase::kUnavailable && call.number < bounds.first_call;
+        return mount_.calls.has_ended(call) || (may_starve && context.now_us() >= call.since_us + kUnlockedHoldMaxUs);
+    };
+    release_early(inode, resize, is_due, context);
     if (resize.is_probing) return;
     if (resize.attempt) return continue_attempt(inode, resize, context);
     if (resize.is_pausing) return;
@@ -255,7 +283,8 @@ void KernelSizes::advance(uint64_t inode, Context& context) {
     if (bounds.truncations > 0) return;
     if (resize.needs_probe) return probe(inode, resize, context);
     const bool shrinks = resize.target && resize.target->attributes.size() < bounds.high;
-    if (resize.target && resize.target->attributes.size() != bounds.high) ask_for_lock(inode, resize, context);
+    if ((resize.target && resize.target->attributes.size() != bounds.high) || has_overtaken_reply(inode, resize))
+        ask_for_lock(inode, resize, context);
     if (waits_for_lock(inode, resize, context)) return;
     if (shrinks) return begin_attempt(inode, resize, context);
     if (!resize.reads.empty()) return fetch_target(inode, resize, context);
@@ -326,6 +355,7 @@ void KernelSizes::probe(uint64_t inode, Resize& resize, Context& context) {
 void KernelSizes::on_probed(uint64_t inode, Resize& resize, uint64_t size, Context& context) {
     Bounds& bounds = bounds_[inode];
     if (bounds.unseen == size) bounds.unseen.reset();
+    bounds.seen = size;
     size = std::max(size, resize.probe_write_end);
     bounds.low = bounds.high = size;
     resize.needs_probe = false;
@@ -388,6 +418,13 @@ void KernelSizes::on_fetched(uint64_t inode, Resize& resize, Target target, Cont
     if (resize.fetch_append_offset <= target.attributes.size())
         target.attributes.set_size(std::max(target.attributes.size(), resize.fetch_write_end));
     read_again(inode, resize, target.attributes.size(), context);
+    const Bounds& bounds = bounds_[inode];
+    for (HeldReply& reply : resize.replies) {
+        if (reply.as_of_call >= target.next_call) continue;
+        reply.size_min = std::min(reply.size_min, target.attributes.size());  // The file may have been truncated.
+        // No refresh will follow, so only a probe can show that the write has ended.
+        if (target.attributes.size() == bounds.high && !bounds.has_reached(reply.size_min)) resize.needs_probe = true;
+    }
     if (target.next_call < resize.newest_call) return;
     resize.newest_call = target.next_call;
     resize.target = std::move(target);

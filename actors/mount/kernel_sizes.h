@@ -31,6 +31,13 @@
 // 8. A write or a refresh raises the size above the end of a short reply only when that reply's thread has moved on.
 //    The mount does not learn of a reader that finds the page in the cache.
 //
+// The kernel ignores a reply that overlaps a write, and the caller then reads up to the kernel's size. The write may go
+// by an outdated size, and raises it only when its thread runs again. So:
+//
+// 9. The reply to a query waits until the kernel is known to have at least the size that was found in the cluster.
+//    Since writes would foil every refresh, the mount then takes the inode lock as in rule 3, for any kind of writer.
+//    If the kernel refuses that lock, the reply waits for a limited time.
+//
 // All other held calls end at the mount's timeout, and a change of size ends when no call waits for it. A read whose
 // size cannot be set fails with ESTALE.
 #pragma once
@@ -69,10 +76,12 @@ class KernelSizes : public MountPart {
     bool is_uncertain(uint64_t inode) const;
     // Whether a reply with these attributes has to go through hold_reply().
     bool must_hold(const pb::Attributes& attributes) const;
+    // Likewise, by rule 9. `stored_size` is the size in the cluster, without this mount's buffered writes.
+    bool is_overtaken(const Call& call, uint64_t inode, uint64_t stored_size) const;
     // Runs `release` when the kernel has this size or a later one, when the call has ended, or by rule 6.
     // `is_entry`: the reply gives the kernel a directory entry.
-    void hold_reply(const Call& call, const pb::Attributes& attributes, bool is_entry, Release release,
-                    Context& context);
+    void hold_reply(const Call& call, const pb::Attributes& attributes, uint64_t stored_size, bool is_entry,
+                    Release release, Context& context);
     // Answers a read that fills the cache and ends early: now, later, or by reading again.
     void answer_short_read(uint64_t inode, const File::Read& read, Payload bytes, Context& context);
     // Answers the request for attributes that InodeStep.REFRESH has caused. Returns false if the inode is no file.
@@ -105,13 +114,15 @@ class KernelSizes : public MountPart {
     // The kernel applies a reply when the calling thread runs again, and ignores one that was overtaken.
     struct Bounds {
         void include(uint64_t size);
+        bool has_reached(uint64_t size) const { return size <= low && size <= seen; }
 
         uint64_t low = 0;
         uint64_t high = 0;
         uint64_t latest = 0;                   // If the kernel has applied all replies in order.
+        uint64_t seen = 0;                     // By the last probe, or by the last write when it began.
         std::optional<uint64_t> coming_write;  // The size that a write may have taken, until it arrives.
         uint64_t unanswered_end = 0;           // Of a write in answer_append() or answer_write().
-        uint64_t first_call = 0;               // The sizes that earlier calls have found are superseded.
+        uint64_t first_call = 0;               // The sizes that earlier calls have found may be outdated.
         std::optional<uint64_t> unseen;        // The result of this mount's last change, until a probe has shown it.
         uint32_t truncations = 0;              // In flight.
         bool is_truncated = false;             // No other size has followed that of a truncation.
@@ -135,6 +146,7 @@ class KernelSizes : public MountPart {
         uint64_t as_of_call = 0;  // It needs a size that is recent enough for the call with this number.
         uint64_t size = 0;
         Release release;
+        uint64_t size_min = 0;  // Rule 9.
     };
     struct Target {
         pb::Attributes attributes;
@@ -187,6 +199,7 @@ class KernelSizes : public MountPart {
     void send_safe_reads(uint64_t inode, Resize& resize, Context& context);
     void read_again(uint64_t inode, Resize& resize, uint64_t size, Context& context);
     void release_replies(uint64_t inode, Resize& resize, uint64_t next_call, Context& context);
+    bool has_overtaken_reply(uint64_t inode, const Resize& resize) const;
     void release_early(uint64_t inode, Resize& resize, const std::function<bool(const Call&)>& is_due,
                        Context& context);
     void limit_hold(uint64_t inode, const Call& call, uint64_t limit_us, Context& context);

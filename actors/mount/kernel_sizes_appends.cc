@@ -116,7 +116,10 @@ bool KernelSizes::would_expose_append(uint64_t inode, const Resize& resize) {
 }
 
 void KernelSizes::ask_for_lock(uint64_t inode, Resize& resize, Context& context) {
-    if (resize.lock.phase != Lock::Phase::kNone || !has_appender(inode)) return;
+    if (resize.lock.phase != Lock::Phase::kNone) return;
+    const File* file = mount_.files.find_file(inode);
+    const bool is_foiled = file != nullptr && file->writers > 0 && has_overtaken_reply(inode, resize);
+    if (!has_appender(inode) && (!is_foiled || planted("writer-starves-reply"))) return;
     resize.lock = {.phase = Lock::Phase::kWanted};
     const auto ended = [this, inode](const Message&, Context& turn) {
         Lock& lock = resizes_.at(inode).lock;
@@ -129,7 +132,8 @@ void KernelSizes::ask_for_lock(uint64_t inode, Resize& resize, Context& context)
 bool KernelSizes::waits_for_lock(uint64_t inode, Resize& resize, Context& context) {
     if (resize.lock.phase != Lock::Phase::kWanted) return resize.lock.phase == Lock::Phase::kReleased;
     const uint32_t polls = resize.lock.polls++;
-    if (polls > 1) unblock_writer(inode, resize, context);
+    // Only beside an appender does prepare_open() check the old bytes.
+    if (polls > 1 && has_appender(inode)) unblock_writer(inode, resize, context);
     // The holder may be lseek(2) with a held reply, or a write into the page of a held read.
     if (polls >= kLockPollsMax && polls % 4 != 0) return false;
     pause(inode, resize, polls + 1, context);

@@ -234,13 +234,14 @@ void MountLookups::answer_attributes(const Call& call, const pb::Attributes& att
     if (mount_.calls.has_ended(call)) return;
     pb::Attributes given = attributes;
     if (const File* file = mount_.files.find_file(attributes.inode())) file->add_unstored_bytes(&given);
-    if (!mount_.sizes.must_hold(given)) return send_attributes(call, attributes, name, std::nullopt, context);
+    if (!mount_.sizes.must_hold(given) && !mount_.sizes.is_overtaken(call, given.inode(), attributes.size()))
+        return send_attributes(call, attributes, name, std::nullopt, context);
     if (call.is_own) return send_attributes(call, attributes, name, given.size(), context);  // A step finds the file.
     const auto release = [this, call, given, entry = name == nullptr ? std::nullopt : std::optional(*name)](
                              std::optional<uint64_t> kernel_size, Context& turn) {
         send_attributes(call, given, entry ? &*entry : nullptr, kernel_size, turn);
     };
-    mount_.sizes.hold_reply(call, given, name != nullptr, release, context);
+    mount_.sizes.hold_reply(call, given, attributes.size(), name != nullptr, release, context);
 }
 
 void MountLookups::send_attributes(const Call& call, const pb::Attributes& attributes, const EntryName* name,

@@ -69,6 +69,7 @@ std::string MountRun::run(int scenarios, Scenario only) {
                                               &MountRun::undisturbed_pause,
                                               &MountRun::resized_under_readers,
                                               &MountRun::growing_under_visitors,
+                                              &MountRun::growing_beside_writer,
                                               &MountRun::moved_under_writer,
                                               &MountRun::evicted_holder,
                                               &MountRun::leased_tree,

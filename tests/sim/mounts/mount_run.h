@@ -49,12 +49,17 @@ class MountRun {
     void paused_lock_holder();
     void paused_log_writer();
     void undisturbed_pause();
-    void resized_under_readers();  // This and the next seven are in mount_run_others.cc.
+    void resized_under_readers();  // This and the next twelve are in mount_run_others.cc.
     void appended_under_slow_reader();
     void extended_under_slow_reader();
     void grown_under_slow_reader();
     void busy_reader();  // It needs run_without_faults().
     void growing_under_visitors();
+    void grown_beside_appender();  // This and the next three need run_without_faults().
+    void grown_beside_slow_appender();
+    void grown_beside_overwriter();
+    void grown_without_inode_lock();
+    void growing_beside_writer();
     void moved_under_writer();
     void evicted_holder();
     void closed_to_the_key();  // This and the next two are in mount_run_access.cc.
@@ -80,6 +85,8 @@ class MountRun {
     void change_tree(SimKernel& kernel, const std::string& path);
     void disturb();
     void grow_under_slow_reader(unsigned flags, const std::function<void(const std::string&, const File&)>& grow);
+    void append_without_mount(const std::string& path, const std::string& text);
+    bool reader_finds_append(unsigned flags, size_t appended_bytes);
     std::string new_directory();
     void pass_some_time();
     void cut_off(const SimKernel& kernel, bool requests_too);

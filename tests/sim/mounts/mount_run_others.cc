@@ -6,8 +6,22 @@
 
 namespace sandstore {
 
+namespace {
+
+constexpr const char* kMissedAppend = "close-to-open: a reader missed an append";
+
+}  // namespace
+
 void MountRun::mutate(pb::Mutation mutation, const std::string& what) {
     require_ok(cluster_.call("client-3", message_of(std::move(mutation)))->mutation_result().status().code(), what);
+}
+
+void MountRun::append_without_mount(const std::string& path, const std::string& text) {
+    pb::ClientWrite write;
+    write.mutable_at()->set_path(path);
+    write.set_append(true);
+    require_ok(cluster_.call("client-3", message_of(write, Payload(text)))->client_write_reply().status().code(),
+               "append");
 }
 
 void MountRun::resized_under_readers() {
@@ -112,12 +126,8 @@ void MountRun::growing_under_visitors() {
     put(*one_, path, content);
     two_->start_visitors(path, static_cast<int>(2 + random_.below(3)));
     for (int round = 0; round < 10; ++round) {
-        pb::ClientWrite write;
-        write.mutable_at()->set_path(path);
-        write.set_append(true);
         const std::string text = random_text();
-        require_ok(cluster_.call("client-3", message_of(write, Payload(text)))->client_write_reply().status().code(),
-                   "append");
+        append_without_mount(path, text);
         content += text;
         if (random_.below(4) == 0) {
             pb::Mutation mutation;
@@ -130,6 +140,69 @@ void MountRun::growing_under_visitors() {
     }
     two_->stop_readers();
     files_[path] = content;
+    expect_at_open(*two_, path);
+}
+
+// A program reads the file after another client's append. A local writer with these flags overtakes its request for
+// the attributes, and keeps writing single bytes until the read returns.
+bool MountRun::reader_finds_append(unsigned flags, size_t appended_bytes) {
+    SimRuntime& runtime = cluster_.runtime();
+    const std::string path = new_name();
+    put(*one_, path, "x");
+    const File writer = must_open(*two_, path, flags);
+    const File reader = must_open(*two_, path, 0);
+    append_without_mount(path, std::string(appended_bytes, 'x'));
+    runtime.run_for(kSecond);  // The mount learns of the append, as it would at an open.
+    const auto size = std::make_shared<std::optional<uint64_t>>();
+    two_->begin_read_at_end(reader, [size](uint64_t found) { *size = found; });
+    for (const uint64_t began_us = runtime.now_us(); !size->has_value(); runtime.run_for(100)) {
+        require(runtime.now_us() < began_us + 2 * kSecond, "a steady writer starved a reader");
+        require_ok(two_->write(writer, 0, "y"), "write");
+    }
+    two_->close(reader);
+    require_ok(two_->close(writer), "close");
+    return *size > appended_bytes;
+}
+
+void MountRun::grown_beside_appender() {
+    require(reader_finds_append(SimKernel::kWrite | SimKernel::kAppend, 10'000), kMissedAppend);
+}
+
+// The local append will give the kernel the very size that the reader has found, but has not done so yet.
+void MountRun::grown_beside_slow_appender() {
+    two_->write_delay_us = kSecond / 2;
+    require(reader_finds_append(SimKernel::kWrite | SimKernel::kAppend, 1), kMissedAppend);
+}
+
+void MountRun::grown_beside_overwriter() {
+    require(reader_finds_append(SimKernel::kWrite, 100), kMissedAppend);
+}
+
+// The size cannot be set, but the read has to return.
+void MountRun::grown_without_inode_lock() {
+    two_->refuses_inode_lock = true;
+    reader_finds_append(SimKernel::kWrite, 100);
+}
+
+// Readers come and go while a program on their mount writes, and another client appends.
+void MountRun::growing_beside_writer() {
+    const std::string path = new_name();
+    put(*one_, path, random_text());
+    const File writer = must_open(*two_, path, SimKernel::kWrite | (random_.below(4) != 0 ? SimKernel::kAppend : 0U));
+    two_->start_visitors(path, static_cast<int>(1 + random_.below(3)));
+    for (int round = 0; round < 4; ++round) {
+        append_without_mount(path, random_text());
+        two_->visit_instead(path, stored(path).size());
+        for (uint64_t writes = random_.below(12); writes > 0; --writes) {
+            cluster_.runtime().run_for(random_.below(random_.below(2) == 0 ? 1000 : 20'000));
+            two_->write_delay_us = random_.below(4) == 0 ? random_.below(20'000) : 0;
+            require_ok(two_->write(writer, 0, std::string(1 + random_.below(8), 'y')), "write");
+        }
+    }
+    two_->write_delay_us = 0;
+    two_->stop_readers();
+    require_ok(two_->close(writer), "close");
+    files_[path] = stored(path);
     expect_at_open(*two_, path);
 }
 

@@ -58,6 +58,13 @@ TEST(SimMounts, readers_that_come_and_go_follow_a_growing_file) {
     }
 }
 
+TEST(SimMounts, readers_follow_a_growing_file_beside_a_local_writer) {
+    const uint64_t first = number_from_environment("SANDSTORE_MOUNT_FIRST_SEED", 1);
+    for (uint64_t seed = first; seed < first + number_from_environment("SANDSTORE_MOUNT_SEEDS", 20) / 5; ++seed) {
+        EXPECT_EQ(MountRun(seed).run(kScenariosPerSeed / 2, &MountRun::growing_beside_writer), "") << "seed " << seed;
+    }
+}
+
 TEST(SimMounts, keep_their_guarantees_across_handovers) {
     const uint64_t first = number_from_environment("SANDSTORE_MOUNT_FIRST_SEED", 1);
     for (uint64_t seed = first; seed < first + number_from_environment("SANDSTORE_MOUNT_SEEDS", 20) / 4; ++seed) {
@@ -105,6 +112,26 @@ TEST(SimMounts, a_late_reply_revives_no_name) {
 // With the simulator's short attempt timeout an idle watch times out, and the mount avoids the leader for a second.
 std::string run_with_real_timeout(void (MountRun::*scenario)()) {
     return MountRun(1, false, 2000).run_without_faults(scenario);
+}
+
+TEST(SimMounts, a_local_writer_hides_no_append_unless_a_bug_is_injected) {
+    const std::string missed = "close-to-open: a reader missed an append";
+    for (const auto scenario : {&MountRun::grown_beside_appender, &MountRun::grown_beside_slow_appender,
+                                &MountRun::grown_beside_overwriter}) {
+        EXPECT_EQ(run_with_real_timeout(scenario), "");
+        planted_fault = "write-supersedes-found-size";
+        EXPECT_EQ(run_with_real_timeout(scenario), missed);
+        planted_fault.clear();
+    }
+    planted_fault = "unfinished-write-counted";
+    EXPECT_EQ(run_with_real_timeout(&MountRun::grown_beside_slow_appender), missed);
+    planted_fault = "writer-starves-reply";
+    EXPECT_EQ(run_with_real_timeout(&MountRun::grown_beside_overwriter), "a steady writer starved a reader");
+    planted_fault.clear();
+}
+
+TEST(SimMounts, a_steady_writer_starves_no_reader_without_the_inode_lock) {
+    EXPECT_EQ(run_with_real_timeout(&MountRun::grown_without_inode_lock), "");
 }
 
 TEST(SimMounts, a_starved_thread_does_not_hold_up_other_paths) {
@@ -176,6 +203,7 @@ constexpr InjectedBug kInjectedBugs[] = {
     {"size-grows-over-new-padding", &MountRun::resized_under_readers, "zeros that nobody wrote"},
     {"probe-outdates-itself", &MountRun::growing_under_visitors, "a reader failed with STATUS_DEADLINE_EXCEEDED"},
     {"held-lookup-blocks-probe", &MountRun::growing_under_visitors, "a reader failed with STATUS_DEADLINE_EXCEEDED"},
+    {"write-supersedes-found-size", &MountRun::growing_beside_writer, "a reader got an old size"},
     {"moved-file-loses-writes", &MountRun::moved_under_writer, "ENOENT"},
     {"missing-name-cached", &MountRun::close_to_open, "close-to-open: opening"},
     {"open-without-catching-up", &MountRun::leased_across_terms, "close-to-open: the content"},

@@ -495,7 +495,15 @@ std::string SimKernel::read_first_page(const File& file) {
 // Write-through: the pages are updated first. An append goes to the cached size, which is not refreshed.
 pb::StatusCode SimKernel::write(const File& file, uint64_t offset, const std::string& bytes) {
     Inode& inode = inodes_.at(file.inode);
-    if ((file.flags & kAppend) != 0) offset = inode.attributes.size();
+    try_handover();
+    const auto has_locks = [&] {
+        if ((file.flags & kAppend) != 0) offset = inode.attributes.size();
+        const auto page = inode.reading.lower_bound(offset / kPageBytes);
+        return inode.lock_steps == 0 && (page == inode.reading.end() || *page * kPageBytes >= offset + bytes.size());
+    };
+    if (!has_locks() && !cluster_.runtime().run_until(has_locks, kAnswerUs))
+        throw MountViolation("a write never got the locks of its inode and pages");
+    inode.write_end = offset + bytes.size();
     for (uint64_t at = offset; at < offset + bytes.size() && bytes.size() <= 64 * kPageBytes; ++at) {
         const bool is_whole = at % kPageBytes == 0 && at + kPageBytes <= offset + bytes.size();
         if (is_whole) inode.pages[at / kPageBytes].resize(kPageBytes);
@@ -510,7 +518,9 @@ pb::StatusCode SimKernel::write(const File& file, uint64_t offset, const std::st
     request.mutable_write()->set_handle(file.handle);
     request.mutable_write()->set_offset(offset);
     request.mutable_write()->set_append((file.flags & kAppend) != 0);
-    const pb::StatusCode code = code_of_kernel_reply(call(std::move(request), Payload(bytes)));
+    const pb::StatusCode code = await(begin(std::move(request), Payload(bytes)));
+    if (write_delay_us != 0) cluster_.runtime().run_for(write_delay_us);
+    inode.write_end.reset();
     if (code != pb::STATUS_OK) inode.pages.clear();
     if (code == pb::STATUS_OK) inode.attributes.set_size(std::max(inode.attributes.size(), offset + bytes.size()));
     invalidate_attributes(file.inode);

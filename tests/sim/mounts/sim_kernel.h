@@ -6,8 +6,9 @@
 // others in the middle of one, for the threads of start_readers() and start_visitors(), and for the mount's own steps.
 // As on Linux, a short read is padded with zeros, it and attributes change the size only if the inode is unchanged
 // since their request, and a new size shows before the pages are dropped. A step that finds no descriptor looks the
-// file up, and a lookup of an uncached name waits for the others in its directory. Symbolic links, ACLs and the
-// kernel's read-ahead are not modelled.
+// file up, and a lookup of an uncached name waits for the others in its directory. A write and the mount's LOCK step
+// take turns with the inode lock, and attributes are ignored while a write extends the file. Symbolic links, ACLs and
+// the kernel's read-ahead are not modelled.
 #pragma once
 
 #include <cstdint>
@@ -79,6 +80,8 @@ class SimKernel final : public Port {
     uint64_t lookups() const { return lookups_; }  // How many the paths of system calls have caused.
     SlowStat begin_slow_stat(uint64_t inode);
     void end_slow_stat(const SlowStat& stat);
+    // A read(2) at the end of the file asks for the attributes. `done` gets the kernel's size after that, or 0.
+    void begin_read_at_end(const File& file, std::function<void(uint64_t size)> done);
     // The thread continues after `delay_us`. That is at once if the mount cannot see threads, and so cannot wait.
     void begin_slow_read(const File& file, uint64_t page, uint64_t delay_us);
     std::string end_slow_read();  // Waits for it, and returns its bytes.
@@ -127,6 +130,8 @@ class SimKernel final : public Port {
     std::function<void()> before_storing_name;
     // If set, threads compute instead of sleeping between their calls, and have used this much CPU time.
     std::optional<uint64_t> busy_threads_cpu_ms;
+    uint64_t write_delay_us = 0;      // Between the reply to a write and the moment at which its thread sets the size.
+    bool refuses_inode_lock = false;  // As if the mount's user had no permission to write the file.
 
  private:
     static constexpr uint64_t kRoot = 1;
@@ -141,8 +146,10 @@ class SimKernel final : public Port {
         uint64_t descriptors = 0;
         std::map<uint64_t, std::string> pages;
         std::set<uint64_t> dirty;
-        File writer;                 // Used for writeback.
-        std::set<uint64_t> reading;  // Locked pages.
+        File writer;                        // Used for writeback.
+        std::set<uint64_t> reading;         // Locked pages.
+        uint32_t lock_steps = 0;            // That hold the inode lock or wait for it.
+        std::optional<uint64_t> write_end;  // Of the write that holds that lock.
     };
     struct Walked {
         pb::StatusCode error = pb::STATUS_OK;
@@ -158,6 +165,7 @@ class SimKernel final : public Port {
     void begin_walk(uint64_t directory, const std::string& path, bool is_own, Found found);
     void open_for_step(const pb::InodeStep& step, const Found& found);
     void run_step(const Message& request);
+    void run_lock(uint64_t inode, const Done& done);
     void run_drop(const pb::InodeStep& step, std::function<void()> done);
 
     // --- sim_kernel_pages.cc

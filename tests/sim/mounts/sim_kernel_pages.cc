@@ -29,6 +29,7 @@ void SimKernel::adopt(const pb::KernelReply& reply, uint64_t version, std::funct
     const auto found = inodes_.find(number);
     if (found == inodes_.end() || found->second.version > version) return done ? done() : void();
     Inode& inode = found->second;
+    if (inode.write_end > inode.attributes.size()) return done ? done() : void();
     const bool is_resized = inode.attributes.size() != reply.attributes().size();
     inode.attributes = reply.attributes();
     inode.attributes_until_us = until(reply);

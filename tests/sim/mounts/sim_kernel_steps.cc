@@ -84,14 +84,24 @@ void SimKernel::run_step(const Message& request) {
             };
             if (kind == pb::InodeStep::PROBE) return close(message_of(reply));
             if (kind == pb::InodeStep::REFRESH) return begin_getattr(inode, true, close);
-            pb::KernelCall lock;
-            lock.set_is_own(true);
-            lock.mutable_change()->mutable_set_extended_attribute()->mutable_at()->set_inode(inode);
-            begin(std::move(lock), {}, close);
+            if (refuses_inode_lock) return close(message_of(reply));
+            ++inodes_.at(inode).lock_steps;
+            run_lock(inode, close);
         });
     };
     // Sometimes the file changes again in the meantime.
     cluster_.runtime().schedule(random_.below(random_.below(3) == 0 ? 50'000 : 100), run, id_);
+}
+
+void SimKernel::run_lock(uint64_t inode, const Done& done) {
+    if (inodes_.at(inode).write_end) return later([this, inode, done] { run_lock(inode, done); });
+    pb::KernelCall lock;
+    lock.set_is_own(true);
+    lock.mutable_change()->mutable_set_extended_attribute()->mutable_at()->set_inode(inode);
+    begin(std::move(lock), {}, [this, inode, done](const Message& reply) {
+        --inodes_.at(inode).lock_steps;
+        done(reply);
+    });
 }
 
 void SimKernel::run_drop(const pb::InodeStep& step, std::function<void()> done) {

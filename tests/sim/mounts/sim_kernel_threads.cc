@@ -42,6 +42,12 @@ void SimKernel::end_slow_stat(const SlowStat& stat) {
     storing_.erase(storing_.find(stat.thread));
 }
 
+void SimKernel::begin_read_at_end(const File& file, std::function<void(uint64_t size)> done) {
+    begin_getattr(file.inode, false, [this, inode = file.inode, done = std::move(done)](const Message& reply) {
+        done(reply->kernel_reply().status().code() == pb::STATUS_OK ? inodes_.at(inode).attributes.size() : 0);
+    });
+}
+
 void SimKernel::begin_slow_read(const File& file, uint64_t page, uint64_t delay_us) {
     const uint32_t thread = next_thread_++;
     const auto copy = [this, thread] {
