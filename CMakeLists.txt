@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 3.25...4.4)  # The product also builds from Debian 12's packages.
 # -DSANDSTORE_<name> settings other than the build options of scripts/profiles.txt. Any other name is refused.
 set(SANDSTORE_OTHER_SETTINGS_LIST SANDSTORE_SANITIZE SANDSTORE_TESTS SANDSTORE_COMMIT SANDSTORE_STATIC SANDSTORE_UNITY
     SANDSTORE_BUILD SANDSTORE_WERROR SANDSTORE_SANITIZED_FOLDERS)
@@ -6,9 +6,10 @@ include(scripts/build-profile.cmake)
 include(scripts/cmake/choose-compiler.cmake)
 project(sandstore VERSION 0.7.0 LANGUAGES CXX)
 
-set(CMAKE_CXX_STANDARD 20)
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)  # There are none, and scanning would disable unity builds.
 if(PROJECT_IS_TOP_LEVEL)
     set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
     if(NOT CMAKE_BUILD_TYPE)

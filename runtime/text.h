@@ -16,7 +16,10 @@ class TextPiece {
     TextPiece(std::string_view text) : text_(text) {}
     TextPiece(const std::string& text) : text_(text) {}
     TextPiece(const char* text) : text_(text) {}
-    TextPiece(char letter) : text_(digits_, 1) { digits_[0] = letter; }
+    TextPiece(char letter) {
+        digits_[0] = letter;
+        text_ = {digits_, 1};
+    }
     template <typename Value>
     requires(std::integral<Value> || std::floating_point<Value> || std::is_enum_v<Value>) TextPiece(Value value) {
         if constexpr (std::same_as<Value, bool>) {

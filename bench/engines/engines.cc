@@ -1,8 +1,8 @@
 // Compares LevelDB and RocksDB in the access pattern of paged state (docs/design/paged-state.md). The build does not
 // include it, because it needs librocksdb-dev:
 //
-//   c++ -std=c++20 -O2 bench/engines/engines.cc -lleveldb -o /tmp/leveldb
-//   c++ -std=c++20 -O2 bench/engines/engines.cc -DWITH_ROCKSDB -lrocksdb -o /tmp/rocksdb
+//   c++ -std=c++23 -O2 bench/engines/engines.cc -lleveldb -o /tmp/leveldb
+//   c++ -std=c++23 -O2 bench/engines/engines.cc -DWITH_ROCKSDB -lrocksdb -o /tmp/rocksdb
 //   ulimit -n 20000; /tmp/leveldb EMPTY_FOLDER 50000000
 //
 // It loads the rows, and then changes random ones with no cache: each change reads a page and writes a new one, in

@@ -1,7 +1,7 @@
 # A project that uses Sandstore's client library. Copy this folder anywhere and configure it in one of two ways:
 #   cmake -S . -B build -DCMAKE_PREFIX_PATH=PREFIX    uses the library that is installed under PREFIX
 #   cmake -S . -B build -DSANDSTORE_GIT_URL=URL       fetches Sandstore and compiles the library
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 3.25...4.4)
 project(sandstore_example LANGUAGES CXX)
 
 set(SANDSTORE_GIT_URL "" CACHE STRING "Git repository to fetch Sandstore from; empty: use the installed library")

@@ -1,6 +1,6 @@
 # Compiles the files of search/analysis/data into functions. Stored terms depend on this data, so it never changes.
 #   cmake -DDATA=<directory> -DOUTPUT=<file> -P analysis-data.cmake
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 3.25...4.4)
 
 # Each file begins with a comment. A line that begins with a space continues the one before.
 foreach(name charsets english_head_words general_categories stop_words top_level_domains unicode_properties

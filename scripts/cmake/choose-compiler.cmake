@@ -1,4 +1,5 @@
-# Prefers clang 16 or later, which compiles this project in about two thirds of g++'s time. Include it before project().
+# Prefers clang 16 or later, which compiles this project in about half the time of GCC 16, and uses the distribution's
+# standard library, as the packages and images must. Include it before project().
 # CXX, CMAKE_CXX_COMPILER, a toolchain file and an enclosing project all take precedence.
 if(DEFINED ENV{CXX} OR CMAKE_CXX_COMPILER OR CMAKE_TOOLCHAIN_FILE
    OR NOT CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR)

@@ -13,7 +13,9 @@ endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     # -Wrestrict: g++ 12 reports overlaps that cannot happen in inlined std::string code (GCC bug 105329).
     # -Wsubobject-linkage: it takes the files of a unity build for headers.
-    list(APPEND SANDSTORE_WARNINGS -Wno-restrict -Wno-subobject-linkage)
+    # -Wdangling-pointer: GCC 16 reports each braced list of objects in a branch of `?:`.
+    # -Wdangling-reference: it reports any reference that a function returns when it is given a temporary.
+    list(APPEND SANDSTORE_WARNINGS -Wno-restrict -Wno-subobject-linkage -Wno-dangling-pointer -Wno-dangling-reference)
     # For the image's size: only loops are aligned, and a function has no cold part with an unwind table of its own.
     add_compile_options(-fno-align-functions -fno-align-jumps -fno-reorder-blocks-and-partition)
 elseif(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")  # Else a compiler cache takes each precompiled header for another one.

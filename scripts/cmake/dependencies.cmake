@@ -28,7 +28,10 @@ find_package(Protobuf REQUIRED)
 find_package(gflags REQUIRED)
 find_package(spdlog REQUIRED)
 if(NOT TARGET jsoncpp_lib)  # Its package file fails when it is read twice, and an enclosing project may have read it.
-    find_package(jsoncpp REQUIRED)
+    block(SCOPE_FOR VARIABLES)
+        set(CMAKE_POLICY_VERSION_MINIMUM 3.10)  # That file asks for a version that CMake 4 refuses.
+        find_package(jsoncpp REQUIRED)
+    endblock()
 endif()
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(LIBEVENT REQUIRED IMPORTED_TARGET libevent)

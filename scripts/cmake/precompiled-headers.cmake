@@ -12,7 +12,7 @@ set(SANDSTORE_COMMON_HEADERS ${SANDSTORE_STANDARD_HEADERS} <chrono> <filesystem>
 function(sandstore_remove_stale_header name)
     set(header ${CMAKE_CURRENT_BINARY_DIR}/CMakeFiles/${name}.dir/cmake_pch.hxx.pch)
     if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND EXISTS ${header})
-        execute_process(COMMAND ${CMAKE_CXX_COMPILER} -cc1 -std=c++20 -verify-pch -x c++ ${header}
+        execute_process(COMMAND ${CMAKE_CXX_COMPILER} -cc1 -std=c++2b -verify-pch -x c++ ${header}
                         WORKING_DIRECTORY ${CMAKE_BINARY_DIR} OUTPUT_QUIET ERROR_VARIABLE errors)
         if(errors MATCHES "has been modified since")
             file(REMOVE ${header})

@@ -30,8 +30,11 @@ function(sandstore_embed_time_zones target)
             list(APPEND parts ${folder}/${zone}.txt ${folder}/${zone})
         endforeach()
         execute_process(COMMAND ${CMAKE_COMMAND} -E cat ${parts} OUTPUT_FILE ${folder}/all COMMAND_ERROR_IS_FATAL ANY)
+        if(CMAKE_VERSION VERSION_GREATER_EQUAL 4.4)  # Its default, UTF-8, fails for a format without file names.
+            set(encoding ENCODING OEM)
+        endif()
         file(ARCHIVE_CREATE OUTPUT ${folder}/all.zst PATHS ${folder}/all FORMAT raw COMPRESSION Zstd
-             COMPRESSION_LEVEL 9)
+             COMPRESSION_LEVEL 9 ${encoding})
     endif()
     file(SIZE ${folder}/all bytes)
     file(SIZE ${folder}/all.zst compressed_bytes)

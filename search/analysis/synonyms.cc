@@ -117,7 +117,7 @@ class SynonymFilter : public TokenFilter {
         const std::vector<size_t> inputs = add_phrases(sides[0], analyzer, is_lenient, scratch);
         std::vector<size_t> outputs = sides.size() == 2 ? add_phrases(sides[1], analyzer, is_lenient, scratch) : inputs;
         const bool expands = sides.size() == 1 && settings.flag("expand", true);
-        if (sides.size() == 1 && !expands && !outputs.empty()) outputs.resize(1);
+        if (sides.size() == 1 && !expands && !outputs.empty()) outputs = {outputs.front()};
         pair_count_ += inputs.size() * outputs.size();
         if (pair_count_ > kSynonymPairsMax) unsupported("more than ", kSynonymPairsMax, " pairs of synonyms");
         for (const size_t input : inputs) {

@@ -1,5 +1,5 @@
 # A project of its own, which library_test.py builds against the installed library.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 3.25...4.4)
 project(library_checks LANGUAGES CXX)
 find_package(Sandstore 0.1 REQUIRED)
 find_package(Sandstore REQUIRED)  # A project may ask more than once.

@@ -14,7 +14,7 @@ FILES = {
 cmake_minimum_required(VERSION 3.25)
 include(scripts/cmake/choose-compiler.cmake)
 project(example CXX)
-set(CMAKE_CXX_STANDARD 20)
+set(CMAKE_CXX_STANDARD 23)
 set(SANDSTORE_UNITY ON)
 find_package(Threads)
 foreach(part compiler compiler-cache precompiled-headers libraries sanitized-folders)
