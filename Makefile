@@ -163,11 +163,15 @@ test-identity-clients: build ## test single sign-on, STS and the import from Min
 	@tests/s3/clients/fetch-identity build/identity-clients
 	@python3 -B tests/s3/identity_clients_test.py
 
+# venv would keep the links to an earlier Python.
+CLIENTS_PIP = rm -f build/clients/bin/python* && scripts/python -m venv build/clients && \
+    build/clients/bin/pip -q install --upgrade
+
 test-clients: test-identity-clients
 test-clients: build test-search-clients test-etcd-clients ## test real clients; needs root, npm, maven, go, micromamba
 	@$(SETUP) --exports
 	@unshare --net --mount python3 -B tests/cluster/mount_exports_test.py
-	@python3 -m venv build/clients && build/clients/bin/pip -q install --upgrade boto3 awscli pyspark==4.3.0 \
+	@$(CLIENTS_PIP) boto3 awscli pyspark==4.3.0 \
 	    pyarrow deltalake duckdb duckdb-extension-httpfs pandas pytest-html ./workers
 	@# s3fs pins an older botocore. Beside the newest one, pip would choose a release of s3fs from 2020.
 	@rm -rf build/clients/s3fs && build/clients/bin/pip -q install --no-warn-conflicts \
@@ -204,7 +208,7 @@ test-clients: build test-search-clients test-etcd-clients ## test real clients; 
 	@SANDSTORE_S3_MODEL=$(CURDIR)/build/clients/api_model.txt python3 -B tests/s3/model_test.py
 
 test-search-clients: build ## test search with real clients, log shippers and a model; needs npm, maven, micromamba
-	@python3 -m venv build/clients && build/clients/bin/pip -q install --upgrade 'opensearch-py[async]' \
+	@$(CLIENTS_PIP) 'opensearch-py[async]' \
 	    langchain-community opensearch-haystack llama-index-vector-stores-opensearch gguf safetensors huggingface_hub
 	@rm -rf build/clients/search-jars && mvn -B -q -f tests/search/java/pom.xml dependency:copy-dependencies \
 	    -DoutputDirectory=$(CURDIR)/build/clients/search-jars

@@ -15,7 +15,8 @@ SOURCE_DIR = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(SOURCE_DIR / "scripts"))
 import build_cache
 
-SCRIPTS = ["scripts/lint", "scripts/lint_inputs.py", "scripts/build_cache.py", "scripts/python-environment"]
+SCRIPTS = ["scripts/lint", "scripts/lint_inputs.py", "scripts/build_cache.py", "scripts/python",
+           "scripts/python-environment"]
 
 NULL_AS_ZERO = "int* nothing() {\n    return 0;\n}\n"
 UNUSED_IMPORT = "import os\n"
@@ -60,7 +61,8 @@ class LintTest(unittest.TestCase):
     def setUp(self):
         self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
         (self.root / "scripts").mkdir()
-        for name in (".clang-tidy", "ruff.toml", "mypy.ini", "scripts/lint-requirements.txt", *SCRIPTS):
+        for name in (".clang-tidy", ".python-version", "ruff.toml", "mypy.ini", "scripts/lint-requirements.txt",
+                     *SCRIPTS):
             shutil.copy(SOURCE_DIR / name, self.root / name)
         shutil.copytree(SOURCE_DIR / "scripts/lint-javascript", self.root / "scripts/lint-javascript")
         self.exempt()
@@ -274,6 +276,28 @@ class GateSelectionTest(unittest.TestCase):
         self.assertCountEqual(self.always_selected(1), self.SOURCES)
         self.commit(100, {".clang-tidy": "changed"})
         self.assertCountEqual(self.always_selected(100), self.SOURCES)
+
+
+class PythonChoice(unittest.TestCase):
+    def test_another_version_on_path_is_never_used(self):
+        root = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for folder in "scripts", "bin":
+            (root / folder).mkdir()
+        shutil.copy(SOURCE_DIR / "scripts/python", root / "scripts")
+        for name in "bash", "dirname":
+            (root / "bin" / name).symlink_to(shutil.which(name))
+        (root / "bin/python3").symlink_to(os.path.realpath(sys.executable))
+
+        def run_as(version):
+            (root / ".python-version").write_text(f"{version}\n")
+            (root / f"bin/python{version}").symlink_to(shutil.which("false"))  # Like a shim without its Python.
+            return subprocess.run([root / "scripts/python", "-c", "print('ran')"], env={"PATH": f"{root}/bin"},
+                                  capture_output=True, text=True, check=False)
+
+        self.assertEqual(run_as(f"3.{sys.version_info.minor}").stdout, "ran\n")
+        refused = run_as("3.99")
+        self.assertEqual((refused.returncode, refused.stdout), (127, ""))
+        self.assertIn("put python3.99, or micromamba", refused.stderr)
 
 
 if __name__ == "__main__":
