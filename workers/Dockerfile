@@ -1,15 +1,10 @@
 # A MapReduce worker: docker build -t sandstore-worker workers/
 # It uses only what the classic builder understands. The dependencies come first, so a source change rebuilds little.
-FROM debian:bookworm-slim AS runtime
-RUN apt-get update -q \
-    && DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends python3 ca-certificates \
-    && rm -rf /var/lib/apt/lists/* \
-    && useradd --uid 10001 --create-home worker
+FROM python:3.15-slim-bookworm AS runtime
+RUN useradd --uid 10001 --create-home worker
 
 FROM runtime AS build
-RUN apt-get update -q \
-    && DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends python3-venv \
-    && python3 -m venv /opt/venv
+RUN python3 -m venv /opt/venv
 COPY requirements.txt /source/
 RUN /opt/venv/bin/pip install -q --no-cache-dir --disable-pip-version-check -r /source/requirements.txt
 

@@ -6,7 +6,7 @@ import secrets
 import time
 from collections.abc import Callable
 from contextlib import AbstractContextManager
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from .errors import JobError, OutageError, SupersededError, UnavailableError, UsageError
 from .manifest import Manifest
@@ -22,8 +22,7 @@ if TYPE_CHECKING:
 
 log = logging.getLogger(__name__)
 
-T = TypeVar("T")
-Connect = Callable[[], AbstractContextManager["Client"]]
+type Connect = Callable[[], AbstractContextManager[Client]]
 
 # Pauses before a step is repeated because Dask failed, or an upload has disappeared.
 RETRY_DELAYS_S = (1.0, 3.0)
@@ -104,7 +103,7 @@ class Driver:
         self._on_progress(record)
         return record
 
-    def _patiently(self, step: Callable[[], T]) -> T:
+    def _patiently[T](self, step: Callable[[], T]) -> T:
         return wait_out(step, self._outage_s)
 
     def _take_over(self, record: JobRecord) -> None:
@@ -157,7 +156,7 @@ class Driver:
     def _fail(self, message: str) -> JobRecord:
         return self._patiently(lambda: self._update(lambda record: record.abort(message)))
 
-    def _wait_out(self, step: Callable[[], T]) -> T:
+    def _wait_out[T](self, step: Callable[[], T]) -> T:
         """Repeats a step during an outage, unless the job is cancelled in the meantime."""
         def unless_cancelled() -> T:
             try:
@@ -189,7 +188,7 @@ class Driver:
                     for name in uploads.keys() - (graph.parts if graph else set()):
                         output.abort_upload(name, uploads[name])
 
-    def _follow(self, graph: "TaskGraph") -> JobRecord:
+    def _follow(self, graph: TaskGraph) -> JobRecord:
         def note_progress(record: JobRecord) -> None:
             if record.state == "running":
                 record.parts = {**record.parts, **graph.parts}

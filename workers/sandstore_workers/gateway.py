@@ -7,7 +7,7 @@ import os
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, TypeVar
+from typing import Any
 from urllib.parse import urlsplit
 
 import requests
@@ -17,8 +17,6 @@ from etcd3gw.lease import Lease
 
 from .errors import JobError, OutageError, UnavailableError, UsageError
 from .outages import announce_wait
-
-T = TypeVar("T")
 
 DEFAULT_PORT = 2379
 DEFAULT_TIMEOUT_S = 2.0
@@ -100,7 +98,7 @@ class Gateway:
         return bool(os.environ.get("ORCHESTRATOR_ADDR", "").strip(", "))
 
     @classmethod
-    def from_environment(cls, patience_s: float = 0) -> "Gateway":
+    def from_environment(cls, patience_s: float = 0) -> Gateway:
         if not cls.configured():
             raise UsageError("ORCHESTRATOR_ADDR is not set. Set it to the HOST:PORT of Sandstore's etcd gateways, "
                              "separated by commas, or load the file from `sandstore demo --env-file FILE`.")
@@ -119,7 +117,7 @@ class Gateway:
                    user=setting("ORCHESTRATOR_USER", ""), password=setting("ORCHESTRATOR_PASSWORD", ""),
                    timeout_s=timeout_s, patience_s=patience_s)
 
-    def _authenticated(self, client: Etcd3Client, request: Callable[[Etcd3Client], T]) -> T:
+    def _authenticated[T](self, client: Etcd3Client, request: Callable[[Etcd3Client], T]) -> T:
         if self._credentials is None:
             return request(client)
         if "Authorization" in client.session.headers:
@@ -133,7 +131,7 @@ class Gateway:
         client.session.headers["Authorization"] = response["token"]
         return request(client)
 
-    def _call(self, request: Callable[[Etcd3Client], T]) -> T:
+    def _call[T](self, request: Callable[[Etcd3Client], T]) -> T:
         if self._has_responded or not self._patience_s:
             return self._try_all(request)
         addresses = ", ".join(client.base_url for client in self._clients)
@@ -141,7 +139,7 @@ class Gateway:
                            "ORCHESTRATOR_ADDR is right.", lambda: self._has_responded):
             return self._try_all(request)
 
-    def _try_all(self, request: Callable[[Etcd3Client], T]) -> T:
+    def _try_all[T](self, request: Callable[[Etcd3Client], T]) -> T:
         deadline = time.monotonic() + self._patience_s
         if time.monotonic() - self._failed_over_at > RETURN_TO_NEAREST_S:
             self._current = 0

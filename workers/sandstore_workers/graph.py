@@ -32,7 +32,7 @@ _GATHER_TIMEOUT_S = 5
 @dataclass
 class _Task:
     index: int
-    future: "Future[Any] | None" = None  # None while the task waits to be submitted.
+    future: Future[Any] | None = None  # None while the task waits to be submitted.
     result: Any = None
     outage_since: float | None = None
 

@@ -11,6 +11,7 @@ from pathlib import Path
 
 from . import arguments
 from .errors import JobError, UsageError
+lazy from .job_actions import ACTIONS  # Slow to import, and not needed for --help.
 
 INTERRUPTED = 130
 
@@ -94,8 +95,6 @@ def main(argv: list[str] | None = None) -> int:
         sys.stdout.reconfigure(errors="backslashreplace")  # The locale may lack characters of a key.
     logging.basicConfig(format="sandstore-job: %(message)s")
     try:
-        from .job_actions import ACTIONS  # Slow to import, and not needed for --help.
-
         return ACTIONS[options.command](options)
     except JobError as error:
         print(f"sandstore-job: {error}", file=sys.stderr)

@@ -53,7 +53,7 @@ class Manifest:
         return json.dumps(fields, default=dataclasses.asdict).encode()
 
     @classmethod
-    def decode(cls, data: bytes) -> "Manifest":
+    def decode(cls, data: bytes) -> Manifest:
         fields = json.loads(data)
         if unknown := fields.keys() - {field.name for field in dataclasses.fields(cls)}:
             raise JobError(f"the job needs a newer version of sandstore-workers, for {', '.join(sorted(unknown))}")

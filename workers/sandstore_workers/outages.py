@@ -6,13 +6,10 @@ import os
 import threading
 import time
 from collections.abc import Callable, Iterator
-from typing import TypeVar
 
 from .errors import OutageError, UsageError
 
 log = logging.getLogger(__name__)
-
-T = TypeVar("T")
 
 DEFAULT_PATIENCE_S = 300
 SILENCE_S = 2.0
@@ -49,7 +46,7 @@ def announce_wait(message: str, has_responded: Callable[[], bool]) -> Iterator[N
         timer.cancel()
 
 
-def wait_out(step: Callable[[], T], seconds: float | None = None) -> T:
+def wait_out[T](step: Callable[[], T], seconds: float | None = None) -> T:
     """Repeats `step` while it raises OutageError, until `seconds` after the first error (default: patience_s())."""
     seconds = patience_s() if seconds is None else seconds
     deadline, delay_s = None, _FIRST_DELAY_S

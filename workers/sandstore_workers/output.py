@@ -16,12 +16,10 @@ import json
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, TypeVar
+from typing import Any
 
 from .errors import JobError, OutageError, UnavailableError
 from .storage import S3Error, S3Url, Storage
-
-T = TypeVar("T")
 
 CLAIM_NAME = "_JOB"
 SUCCESS_NAME = "_SUCCESS"
@@ -36,7 +34,7 @@ def part_name(index: int, output_format: str = "tsv") -> str:
     return f"part-{index:05}" + ("" if output_format == "tsv" else f".{output_format}")
 
 
-def _for_each(function: Callable[[str], T], names: Iterable[str]) -> list[T]:
+def _for_each[T](function: Callable[[str], T], names: Iterable[str]) -> list[T]:
     with ThreadPoolExecutor(_PARALLEL_REQUESTS) as pool:
         return list(pool.map(function, names))
 

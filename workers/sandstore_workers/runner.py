@@ -89,7 +89,7 @@ class Runner:
 
     @classmethod
     def prepare(cls, request: submission.JobRequest, placement: Placement,
-                note: Note) -> tuple["Runner", Callable[[], JobRecord]]:
+                note: Note) -> tuple[Runner, Callable[[], JobRecord]]:
         """Checks a request and changes nothing. The returned function submits the job."""
         gateway = connect_gateway() if Gateway.configured() or placement.workers else None
         table = GatewayJobTable(gateway) if gateway else MemoryJobTable()

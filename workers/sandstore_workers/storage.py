@@ -33,7 +33,7 @@ class S3Url:
     key: str
 
     @classmethod
-    def parse(cls, text: str) -> "S3Url":
+    def parse(cls, text: str) -> S3Url:
         found = re.fullmatch(r"s3a?://([\w.-]+)(?:/([^\ud800-\udfff]*))?", text, re.IGNORECASE | re.ASCII)
         if not found:
             raise UsageError(f"{text!r} is not an S3 URL; expected s3://BUCKET/PREFIX")
@@ -42,13 +42,13 @@ class S3Url:
     def __str__(self) -> str:
         return f"s3://{self.bucket}/{self.key}"
 
-    def as_folder(self) -> "S3Url":
+    def as_folder(self) -> S3Url:
         return self if not self.key or self.key.endswith("/") else S3Url(self.bucket, self.key + "/")
 
-    def child(self, name: str) -> "S3Url":
+    def child(self, name: str) -> S3Url:
         return S3Url(self.bucket, self.key + name)
 
-    def covers(self, other: "S3Url") -> bool:
+    def covers(self, other: S3Url) -> bool:
         return self.bucket == other.bucket and other.key.startswith(self.key)
 
 

@@ -18,6 +18,14 @@ from .errors import JobError, UsageError
 from .logs import log_to_stdout
 from .s3_settings import check_settings
 
+# isort: split
+# These imports are slow, and --check runs every few seconds.
+lazy from dask.system import CPU_COUNT
+
+lazy from .agent import Agent, WorkerSettings
+lazy from .gateway import Gateway
+lazy from .health import serve_health
+
 log = logging.getLogger(__name__)
 
 _CHECK_TIMEOUT_S = 3
@@ -81,13 +89,6 @@ def _serve(options: argparse.Namespace) -> int:
     for number in (signal.SIGINT, signal.SIGTERM, *hangup):
         # Event.set() takes a lock that the interrupted thread may hold.
         signal.signal(number, lambda *_: threading.Thread(target=stopping.set).start())
-    # These imports are slow, and --check runs every few seconds.
-    from dask.system import CPU_COUNT
-
-    from .agent import Agent, WorkerSettings
-    from .gateway import Gateway
-    from .health import serve_health
-
     log_to_stdout()
     gateway = Gateway.from_environment()
     _check_dask_host(options.host)

@@ -16,6 +16,12 @@ def run(*command, **options):
     return done.stdout
 
 
+def test_package_and_image_require_the_projects_python():
+    version = (PACKAGE_DIR.parent / ".python-version").read_text().strip()
+    assert f'requires-python = ">={version}"' in (PACKAGE_DIR / "pyproject.toml").read_text()
+    assert f"FROM python:{version}-" in (PACKAGE_DIR / "Dockerfile").read_text()
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("source", ["wheel", "git"])
 def test_pip_installs_every_file_and_both_commands(tmp_path, source):

@@ -84,7 +84,7 @@ def unify(first: Type, second: Type, where: str) -> Type:
         return ("float",)
     if kinds <= {"int", "decimal"}:
         sizes = [kind[1:] or (_INT_DIGITS, 0) for kind in (first, second)]
-        return "decimal", *map(max, *sizes)
+        return "decimal", *map(max, *sizes, strict=True)
     if kinds == {"list"}:
         return "list", unify(first[1], second[1], where)
     if kinds == {"struct"}:
