@@ -4,6 +4,7 @@ import contextlib
 import json
 import math
 import os
+import ssl
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -14,6 +15,7 @@ import requests
 from etcd3gw.client import Etcd3Client
 from etcd3gw.exceptions import Etcd3Exception
 from etcd3gw.lease import Lease
+from requests.adapters import HTTPAdapter
 
 from .errors import JobError, OutageError, UnavailableError, UsageError
 from .outages import announce_wait
@@ -48,6 +50,13 @@ def _require_gateway(response: requests.Response, **_: object) -> None:
         raise ValueError(_NOT_A_GATEWAY)
 
 
+class _TlsAdapter(HTTPAdapter):
+    """Verifies without VERIFY_X509_STRICT, which refuses a CA that has no key usage. Sandstore accepts such a CA."""
+
+    def init_poolmanager(self, *arguments: Any, **options: Any) -> None:
+        super().init_poolmanager(*arguments, **options, ssl_context=ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
+
+
 def _client_for(address: str, ca_file: str, timeout_s: float) -> Etcd3Client:
     try:
         url = urlsplit(address if "://" in address else f"{'https' if ca_file else 'http'}://{address}")
@@ -59,6 +68,7 @@ def _client_for(address: str, ca_file: str, timeout_s: float) -> Etcd3Client:
     session = requests.Session()
     session.trust_env = False  # REQUESTS_CA_BUNDLE would override our CA, and a proxy would hide which gateway is down.
     session.verify = ca_file or True
+    session.mount("https://", _TlsAdapter())
     session.hooks["response"].append(_require_gateway)
     return Etcd3Client(url.hostname, port, url.scheme, timeout=timeout_s, api_path="/v3/", session=session)
 

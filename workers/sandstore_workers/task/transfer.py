@@ -68,7 +68,7 @@ class _SecureConnection(_Connection, http.client.HTTPSConnection):
 
 
 class _Handler(urllib.request.HTTPHandler, urllib.request.HTTPSHandler):
-    def __init__(self, context: ssl.SSLContext | None) -> None:
+    def __init__(self, context: ssl.SSLContext) -> None:
         urllib.request.AbstractHTTPHandler.__init__(self)
         self._tls = context
 
@@ -91,11 +91,11 @@ class Transfers:
     """An HTTP client. It trusts the CA certificates in `ca_pem`, and the system's if `system_cas` is set."""
 
     def __init__(self, ca_pem: str = "", system_cas: bool = True) -> None:
-        context = None
-        if ca_pem:
-            context = ssl.create_default_context(cadata=ca_pem)
-            if system_cas:
-                context.load_default_certs()
+        context = ssl.create_default_context(cadata=ca_pem or None)
+        if ca_pem and system_cas:
+            context.load_default_certs()
+        # Strict checks refuse a CA without key usage, as `openssl req -x509` makes it. boto3 and Sandstore accept it.
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
         self._opener = urllib.request.build_opener(_Handler(context))
 
     def _open(self, request: urllib.request.Request) -> http.client.HTTPResponse:
