@@ -72,7 +72,7 @@ def write_files(directory: Path, seconds: float) -> float:
 
 def write_rate(directory: Path, writers: int, seconds: float) -> float:
     directory.mkdir()
-    with multiprocessing.Pool(writers) as pool:
+    with multiprocessing.get_context("fork").Pool(writers) as pool:
         return sum(pool.starmap(write_files, [(directory / str(i), seconds) for i in range(writers)], chunksize=1))
 
 

@@ -357,7 +357,7 @@ def main():
     each = options.operations // options.workers
     tasks = [(os.path.join(options.plain, f"worker-{worker}"), os.path.join(options.mounted, f"worker-{worker}"),
               options.seed + worker, each) for worker in range(options.workers)]
-    with multiprocessing.Pool(options.workers) as pool:
+    with multiprocessing.get_context("fork").Pool(options.workers) as pool:
         found = [difference for difference in pool.starmap(work, tasks) if difference]
     for difference in found:
         print(difference)

@@ -21,6 +21,7 @@ from harness import (SANDSTORE, SOURCE_DIR, ClusterTest, clean_environment, free
                      spawn, wait_until)
 
 MIB = 1 << 20
+FORK = multiprocessing.get_context("fork")  # The other start methods cannot run a local function.
 
 
 def can_mount():
@@ -299,7 +300,7 @@ class Together(MountTest):
                         os.fsync(file.fileno())
 
         paths = self.paths("log")
-        writers = [multiprocessing.Process(target=append, args=(path, who, 300)) for who, path in enumerate(paths)]
+        writers = [FORK.Process(target=append, args=(path, who, 300)) for who, path in enumerate(paths)]
         for writer in writers:
             writer.start()
         for writer in writers:
@@ -324,7 +325,7 @@ class Together(MountTest):
             paths = self.paths(lock.__name__)
             with open(paths[0], "wb"):
                 pass
-            counters = [multiprocessing.Process(target=count, args=(path, 50, lock)) for path in paths * 2]
+            counters = [FORK.Process(target=count, args=(path, 50, lock)) for path in paths * 2]
             for counter in counters:
                 counter.start()
             for counter in counters:
@@ -350,7 +351,7 @@ class Together(MountTest):
                 box.close()  # Which unlocks it.
 
         paths = self.paths("mbox")
-        postmen = [multiprocessing.Process(target=deliver, args=(path, who)) for who, path in enumerate(paths)]
+        postmen = [FORK.Process(target=deliver, args=(path, who)) for who, path in enumerate(paths)]
         for postman in postmen:
             postman.start()
         for postman in postmen:
