@@ -20,10 +20,17 @@ from unittest import mock
 # isort: split
 from harness import PATIENCE_S, SANDSTORE, clean_environment, free_port, http_get, main, run, spawn, wait_until
 from mount_leases_test import pause
-from mount_sharing_test import handle_of
+from mount_sharing_test import handle_of, libc
 from mount_test import MIB, MountTest, checked, close_what_is_gone, kill_mount
 
 PAGE = 4096
+
+
+def memory_file():
+    """conda-forge's Python has no os.memfd_create()."""
+    descriptor = libc.memfd_create(b"request", 0)
+    assert descriptor >= 0
+    return descriptor
 
 
 class OneNode(MountTest):
@@ -315,7 +322,7 @@ class Handover(OneNode):
         finally:
             os.seteuid(0)
         fixed = field(2, bytes(self.point)) + field(2, os.readlink(b"/proc/self/ns/pid"))
-        with open(os.memfd_create("request"), "w+b", 0) as file, contextlib.suppress(ConnectionError):
+        with open(memory_file(), "w+b", 0) as file, contextlib.suppress(ConnectionError):
             file.write(field(1, version) + fixed + field(3, 1) + field(4, self.generation) + field(5, timeout_us))
             file.seek(0)
             socket.send_fds(peer, [b"m"], [file.fileno()])

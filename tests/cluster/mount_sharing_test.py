@@ -22,6 +22,14 @@ libc = ctypes.CDLL(None, use_errno=True)
 AT_FDCWD = -100
 
 
+def copy_file_range(source, target, count, *offsets):
+    """Like os.copy_file_range(), which a Python that was built for an old glibc lacks, such as conda-forge's."""
+    source_offset, target_offset = [ctypes.byref(ctypes.c_int64(offset)) for offset in offsets] or (None, None)
+    copied = libc.copy_file_range(source, source_offset, target, target_offset, ctypes.c_size_t(count), 0)
+    assert copied >= 0, os.strerror(ctypes.get_errno())
+    return copied
+
+
 def handle_of(path):
     handle = (ctypes.c_uint * 34)(128)
     assert libc.name_to_handle_at(AT_FDCWD, path.encode(), handle, ctypes.byref(ctypes.c_int()), 0) == 0
@@ -262,7 +270,7 @@ class Sharing(MountTest):
         source, copy = (self.opened(f"{self.two}/{name}", os.O_RDWR) for name in ("source", "copy"))
         os.pwrite(source, b"buffered", 4 * MIB)
         os.pwrite(copy, b"overwritten", 2 * MIB)
-        self.assertEqual(os.copy_file_range(source, copy, 9 * MIB, MIB + 1, 7), 3 * MIB + 7)
+        self.assertEqual(copy_file_range(source, copy, 9 * MIB, MIB + 1, 7), 3 * MIB + 7)
         os.ftruncate(source, 0)
         for mount in self.one, self.two:
             self.assertTrue(get(f"{mount}/copy") == content[:7] + content[MIB + 1:] + bytes(MIB) + b"buffered")
@@ -273,7 +281,7 @@ class Sharing(MountTest):
             for number in range(600):
                 os.pwrite(file.fileno(), b"%d" % number, number * 32768)
         sparse, copied = self.opened(f"{self.two}/sparse", os.O_RDONLY), 0
-        while count := os.copy_file_range(sparse, source, 1 << 40):
+        while count := copy_file_range(sparse, source, 1 << 40):
             copied += count
         self.assertTrue(get(f"{self.one}/source") == os.pread(sparse, copied + 1, 0))
         checked(SANDSTORE, "fsck", "--settle=0s", f"--servers={self.nodes.servers()}")
