@@ -53,7 +53,7 @@ def _generate(executable: Path, page: Path | None, man_dir: Path | None, complet
 
 
 def _write_man_page(directory: Path, command: Command, section: int) -> None:
-    content = gzip.compress(man.page(command, section).encode(), mtime=0)
+    content = gzip.compress(man.page(command, section).encode(), compresslevel=9, mtime=0)
     _write(directory / f"man{section}/{man.page_name(command)}.{section}.gz", content)
 
 
