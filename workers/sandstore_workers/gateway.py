@@ -4,21 +4,21 @@ import contextlib
 import json
 import math
 import os
+import ssl
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, TypeVar
+from typing import Any
 from urllib.parse import urlsplit
 
 import requests
 from etcd3gw.client import Etcd3Client
 from etcd3gw.exceptions import Etcd3Exception
 from etcd3gw.lease import Lease
+from requests.adapters import HTTPAdapter
 
 from .errors import JobError, OutageError, UnavailableError, UsageError
 from .outages import announce_wait
-
-T = TypeVar("T")
 
 DEFAULT_PORT = 2379
 DEFAULT_TIMEOUT_S = 2.0
@@ -50,6 +50,13 @@ def _require_gateway(response: requests.Response, **_: object) -> None:
         raise ValueError(_NOT_A_GATEWAY)
 
 
+class _TlsAdapter(HTTPAdapter):
+    """Verifies without VERIFY_X509_STRICT, which refuses a CA that has no key usage. Sandstore accepts such a CA."""
+
+    def init_poolmanager(self, *arguments: Any, **options: Any) -> None:
+        super().init_poolmanager(*arguments, **options, ssl_context=ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
+
+
 def _client_for(address: str, ca_file: str, timeout_s: float) -> Etcd3Client:
     try:
         url = urlsplit(address if "://" in address else f"{'https' if ca_file else 'http'}://{address}")
@@ -61,6 +68,7 @@ def _client_for(address: str, ca_file: str, timeout_s: float) -> Etcd3Client:
     session = requests.Session()
     session.trust_env = False  # REQUESTS_CA_BUNDLE would override our CA, and a proxy would hide which gateway is down.
     session.verify = ca_file or True
+    session.mount("https://", _TlsAdapter())
     session.hooks["response"].append(_require_gateway)
     return Etcd3Client(url.hostname, port, url.scheme, timeout=timeout_s, api_path="/v3/", session=session)
 
@@ -100,7 +108,7 @@ class Gateway:
         return bool(os.environ.get("ORCHESTRATOR_ADDR", "").strip(", "))
 
     @classmethod
-    def from_environment(cls, patience_s: float = 0) -> "Gateway":
+    def from_environment(cls, patience_s: float = 0) -> Gateway:
         if not cls.configured():
             raise UsageError("ORCHESTRATOR_ADDR is not set. Set it to the HOST:PORT of Sandstore's etcd gateways, "
                              "separated by commas, or load the file from `sandstore demo --env-file FILE`.")
@@ -119,7 +127,7 @@ class Gateway:
                    user=setting("ORCHESTRATOR_USER", ""), password=setting("ORCHESTRATOR_PASSWORD", ""),
                    timeout_s=timeout_s, patience_s=patience_s)
 
-    def _authenticated(self, client: Etcd3Client, request: Callable[[Etcd3Client], T]) -> T:
+    def _authenticated[T](self, client: Etcd3Client, request: Callable[[Etcd3Client], T]) -> T:
         if self._credentials is None:
             return request(client)
         if "Authorization" in client.session.headers:
@@ -133,7 +141,7 @@ class Gateway:
         client.session.headers["Authorization"] = response["token"]
         return request(client)
 
-    def _call(self, request: Callable[[Etcd3Client], T]) -> T:
+    def _call[T](self, request: Callable[[Etcd3Client], T]) -> T:
         if self._has_responded or not self._patience_s:
             return self._try_all(request)
         addresses = ", ".join(client.base_url for client in self._clients)
@@ -141,7 +149,7 @@ class Gateway:
                            "ORCHESTRATOR_ADDR is right.", lambda: self._has_responded):
             return self._try_all(request)
 
-    def _try_all(self, request: Callable[[Etcd3Client], T]) -> T:
+    def _try_all[T](self, request: Callable[[Etcd3Client], T]) -> T:
         deadline = time.monotonic() + self._patience_s
         if time.monotonic() - self._failed_over_at > RETURN_TO_NEAREST_S:
             self._current = 0
