@@ -2,6 +2,7 @@
 import os
 import shutil
 import subprocess
+import sys
 import tempfile
 import unittest
 from pathlib import Path
@@ -73,6 +74,39 @@ class BuildCacheTest(unittest.TestCase):
     def test_build_directory_replaces_a_cache_that_is_not_writable(self):
         self.cache.parent.touch()
         self.assertEqual(self.entry(self.start()).parent, self.folder / "first/build/cache/tools")
+
+
+class WithToolchainTest(unittest.TestCase):
+    """scripts/with-toolchain, with stand-ins for cargo and micromamba."""
+
+    def setUp(self):
+        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for name in ("bash", "sort", "mkdir", "cp"):
+            (self.folder / name).symlink_to(shutil.which(name))
+        (self.folder / "python3").symlink_to(sys.executable)
+
+    def install(self, name, script):
+        (self.folder / name).write_text(f"#!/usr/bin/env bash\n{script}\n")
+        (self.folder / name).chmod(0o755)
+
+    def cargo(self):
+        return subprocess.run([SCRIPT.with_name("with-toolchain"), "rust", "cargo"], capture_output=True, text=True,
+                              env={"PATH": str(self.folder), "XDG_CACHE_HOME": str(self.folder)}, check=False)
+
+    def test_a_recent_toolchain_on_path_is_used(self):
+        for version in ("1.100.0", "1.101.2", "2.0.0"):
+            self.install("cargo", f"echo cargo {version}")
+            self.assertEqual(self.cargo().stdout, f"cargo {version}\n")
+
+    def test_a_missing_or_old_toolchain_is_named_or_replaced(self):
+        self.assertIn("Rust 1.100 or later is needed (found: none)", self.cargo().stderr)
+        self.install("cargo", "echo cargo 1.99.0")
+        done = self.cargo()
+        self.assertEqual(done.returncode, 127)
+        self.assertIn("(found: 1.99.0)", done.stderr)
+        self.install("new-cargo", "echo cargo 1.100.1")
+        self.install("micromamba", 'mkdir -p "${!#}/bin" && cp "${0%/*}/new-cargo" "${!#}/bin/cargo"')
+        self.assertEqual(self.cargo().stdout, "cargo 1.100.1\n")
 
 
 if __name__ == "__main__":

@@ -15,7 +15,8 @@ SOURCE_DIR = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(SOURCE_DIR / "scripts"))
 import build_cache
 
-SCRIPTS = ["scripts/lint", "scripts/lint_inputs.py", "scripts/build_cache.py", "scripts/python-environment"]
+SCRIPTS = ["scripts/lint", "scripts/lint_inputs.py", "scripts/build_cache.py", "scripts/python-environment",
+           "scripts/with-toolchain"]
 
 NULL_AS_ZERO = "int* nothing() {\n    return 0;\n}\n"
 UNUSED_IMPORT = "import os\n"

@@ -52,7 +52,7 @@ export function parseJson(text, what) {
   try {
     return JSON.parse(text);
   } catch (error) {
-    throw new Error(`${what} is not valid JSON: ${messageOf(error)}`);
+    throw new Error(`${what} is not valid JSON: ${messageOf(error)}`, { cause: error });
   }
 }
 

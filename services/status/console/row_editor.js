@@ -55,10 +55,13 @@ export async function editRow(tableUrl, canWrite, key) {
             textarea(editableText(value) ?? shown(value), { readonly: true, rows: 4 }),
           ),
       );
-      if (!current) throw new Error("Not saved: someone else has deleted this row. Save again to recreate it.");
+      if (!current) {
+        throw new Error("Not saved: someone else has deleted this row. Save again to recreate it.", { cause: error });
+      }
       throw new Error(
         `Not saved: ${row ? "someone else has changed this row" : "this key already exists"}. ` +
           "Save again to replace the current value.",
+        { cause: error },
       );
     }
   };
@@ -84,7 +87,7 @@ export function removeRow(tableUrl, row) {
       await call("DELETE", withQuery(`${tableUrl}/row`, { key, version: row.version }));
     } catch (error) {
       if (!isVersionMismatch(error)) throw error;
-      throw new Error("Not deleted: someone else has changed this row. Cancel to see its current value.");
+      throw new Error("Not deleted: someone else has changed this row. Cancel to see its current value.", { cause: error });
     }
   });
 }
