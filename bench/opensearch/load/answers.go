@@ -4,10 +4,10 @@ package main
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math"
 	"os"
 	"slices"
-	"sort"
 	"strings"
 )
 
@@ -27,7 +27,7 @@ func writeAnswers(c *Corpus, path, file string, kinds []string) {
 		if kind == "get" {
 			continue
 		}
-		for n := int64(0); n < answersPerKind; n++ {
+		for n := range int64(answersPerKind) {
 			s, b, _ := call("POST", path, "application/json", []byte(c.Query(kind, n)))
 			var r struct {
 				Hits struct {
@@ -105,7 +105,7 @@ func compare(a, b string) {
 	t := map[string]*tally{}
 	for k, p := range x {
 		q := y[k]
-		kind := strings.Split(k, "/")[0]
+		kind, _, _ := strings.Cut(k, "/")
 		if t[kind] == nil {
 			t[kind] = &tally{}
 		}
@@ -127,11 +127,7 @@ func compare(a, b string) {
 			v.aggs++
 		}
 	}
-	var names []string
-	for k := range t {
-		names = append(names, k)
-	}
-	sort.Strings(names)
+	names := slices.Sorted(maps.Keys(t))
 	agree := len(names) > 0
 	for _, k := range names {
 		v := t[k]

@@ -56,9 +56,9 @@ func NewCorpus(seed int64) *Corpus {
 		total += 1 / math.Pow(float64(n)+2.7, 1.08)
 		c.sums = append(c.sums, total)
 	}
-	for t := 0; t < topicCount; t++ {
+	for range topicCount {
 		var words []int
-		for i := 0; i < topicWords; i++ {
+		for range topicWords {
 			words = append(words, 200+r.Intn(40000))
 		}
 		c.topics = append(c.topics, words)
@@ -120,7 +120,7 @@ func (c *Corpus) Doc(n int64) Doc {
 	topic := int(math.Pow(r.Float64(), 1.5) * topicCount)
 	text := func(count int) string {
 		var b strings.Builder
-		for i := 0; i < count; i++ {
+		for i := range count {
 			if i > 0 {
 				b.WriteByte(' ')
 			}

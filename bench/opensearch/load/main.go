@@ -88,7 +88,7 @@ func fill(corpus *Corpus) []row {
 	require("PUT", "/"+*index, []byte(fmt.Sprintf(mapping, *shards, *replicas)))
 	bodies := make(chan []byte, preparedBulkMax)
 	var next atomic.Int64
-	for i := 0; i < generators; i++ {
+	for range generators {
 		go func() {
 			for end := next.Add(*bulkSize); end-*bulkSize < *documents; end = next.Add(*bulkSize) {
 				var body bytes.Buffer

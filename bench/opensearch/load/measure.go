@@ -76,24 +76,19 @@ func run(name string, clients int, count int64, limit time.Duration, succeeds fu
 	latencies := make([][]time.Duration, clients)
 	start, cpuBefore := time.Now(), serverCPU()
 	for i := range latencies {
-		group.Add(1)
-		go func(own *[]time.Duration) {
-			defer group.Done()
+		group.Go(func() {
 			for n := next.Add(1) - 1; n < count && time.Since(start) < limit; n = next.Add(1) - 1 {
 				began := time.Now()
 				if !succeeds(n) {
 					errors.Add(1)
 				}
-				*own = append(*own, time.Since(began))
+				latencies[i] = append(latencies[i], time.Since(began))
 			}
-		}(&latencies[i])
+		})
 	}
 	group.Wait()
 	seconds := time.Since(start).Seconds()
-	var all []time.Duration
-	for _, own := range latencies {
-		all = append(all, own...)
-	}
+	all := slices.Concat(latencies...)
 	slices.Sort(all)
 	return row{name, len(all), float64(len(all)) / seconds, quantileUs(all, 0.5), quantileUs(all, 0.99),
 		int(errors.Load()), (serverCPU() - cpuBefore) / float64(max(len(all), 1))}
