@@ -173,13 +173,14 @@ test-clients: build test-search-clients test-etcd-clients ## test real clients; 
 	@rm -rf build/clients/s3fs && build/clients/bin/pip -q install --no-warn-conflicts \
 	    --target build/clients/s3fs 's3fs>=2025'
 	@rm -rf build/clients/go && mkdir build/clients/go && cp tests/s3/clients/main.go build/clients/go
-	@cd build/clients/go && go mod init go-client && go mod tidy && go build -o ../bin/go-client
-	@npm install --silent --prefix build/clients @aws-sdk/client-s3 minio
+	@cd build/clients/go && go mod init go-client && go mod edit -go=1.27.0 && go mod tidy && go build -o ../bin/go-client
+	@npm install --silent --prefix build/clients @aws-sdk/client-s3@latest minio@latest
 	@# The versions that this Spark and its Hadoop were built with.
 	@rm -rf build/clients/jars; for jar in org.apache.spark:spark-hadoop-cloud_2.13:4.3.0 \
 	    org.apache.hadoop:hadoop-aws:3.5.0 software.amazon.awssdk:bundle:2.35.4 \
 	    software.amazon.s3.analyticsaccelerator:analyticsaccelerator-s3:1.3.1; do \
-	    mvn -B -q dependency:copy -Dartifact=$$jar -DoutputDirectory=build/clients/jars || exit; done
+	    mvn -B -q -f scripts/maven validate dependency:copy -Dartifact=$$jar \
+	    -DoutputDirectory=$(CURDIR)/build/clients/jars || exit; done
 	@SANDSTORE_S3_CLIENTS=$(CURDIR)/build/clients python3 -B tests/s3/clients_test.py
 	@SANDSTORE_S3_CLIENTS=$(CURDIR)/build/clients python3 -B tests/s3/more_clients_test.py
 	@SANDSTORE_S3_CLIENTS=$(CURDIR)/build/clients python3 -B tests/s3/directory_clients_test.py
@@ -206,9 +207,9 @@ test-clients: build test-search-clients test-etcd-clients ## test real clients; 
 test-search-clients: build ## test search with real clients, log shippers and a model; needs npm, maven, micromamba
 	@python3 -m venv build/clients && build/clients/bin/pip -q install --upgrade 'opensearch-py[async]' \
 	    langchain-community opensearch-haystack llama-index-vector-stores-opensearch gguf safetensors huggingface_hub
-	@rm -rf build/clients/search-jars && mvn -B -q -f tests/search/java/pom.xml dependency:copy-dependencies \
+	@rm -rf build/clients/search-jars && mvn -B -q -f tests/search/java/pom.xml validate dependency:copy-dependencies \
 	    -DoutputDirectory=$(CURDIR)/build/clients/search-jars
-	@npm install --silent --prefix build/clients @opensearch-project/opensearch
+	@npm install --silent --prefix build/clients @opensearch-project/opensearch@latest
 	@tests/search/fetch-shippers build/clients/debian
 	@build/clients/bin/python3 -B tests/search/clients_test.py
 	@build/clients/bin/python3 -B tests/search/task_clients_test.py
