@@ -68,7 +68,7 @@ jobs:
         env:
           SANDSTORE_TEST_NEEDS_TOOLS: "1"
         run: tests/containers/package --static build/dist debian:bookworm-slim debian:trixie-slim ubuntu:24.04
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: release-${{ matrix.runner }}
           path: build/dist
@@ -87,7 +87,7 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           pattern: release-*
           path: build/dist

@@ -58,7 +58,7 @@ jobs:
     timeout-minutes: 120
     services:
       opensearch:
-        image: opensearchproject/opensearch:2.19.1
+        image: opensearchproject/opensearch:2.19.1 # Sandstore matches the behaviour of 2.19.
         ports:
           - 127.0.0.1:19200:9200
         env:
