@@ -87,7 +87,9 @@ export function removeRow(tableUrl, row) {
       await call("DELETE", withQuery(`${tableUrl}/row`, { key, version: row.version }));
     } catch (error) {
       if (!isVersionMismatch(error)) throw error;
-      throw new Error("Not deleted: someone else has changed this row. Cancel to see its current value.", { cause: error });
+      throw new Error("Not deleted: someone else has changed this row. Cancel to see its current value.", {
+        cause: error,
+      });
     }
   });
 }
