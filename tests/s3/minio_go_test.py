@@ -1,7 +1,7 @@
 """Runs minio-go's functional tests against `sandstore server`.
 
 SANDSTORE_TEST_MOVED_CLIENTS is the directory that clients/fetch-moved has filled. The tests for SSE-C and SSE-KMS do
-not run, because the server has no TLS here."""
+not run, because the server has no TLS here. fetch-moved removes the cases for xxHash, which is not supported."""
 import json
 import os
 import pathlib
@@ -23,6 +23,8 @@ DIFFERENT = {
     "testGetObjectAttributesErrorCases": "a malformed version ID gives InvalidArgument, not NoSuchVersion",
     "testGetObjectS3Zip": "it skips itself, because archives are not extracted",
     "testListMultipartUpload": "a key marker without an upload ID marker skips that key, as AWS documents",
+    "testObjectAnnotations": "it skips itself, because objects have no annotations",
+    "testPutObjectPreconditionOnNonExistent": "it skips itself, because If-None-Match on a write must be *",
     "testMakeBucketError": "creating one's own bucket again succeeds, as in us-east-1",
     "testMakeBucketErrorV2": "creating one's own bucket again succeeds, as in us-east-1",
 }

@@ -11,7 +11,6 @@ import (
 	"net/url"
 	"os"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/feature/s3/manager"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -35,7 +34,7 @@ func expect(holds bool, what string) {
 func main() {
 	ctx := context.Background()
 	client := s3.NewFromConfig(must(config.LoadDefaultConfig(ctx)), func(o *s3.Options) { o.UsePathStyle = true })
-	bucket, first, second := aws.String(os.Getenv("B")), aws.String("a b/c+d"), aws.String("a b/copy")
+	bucket, first, second := new(os.Getenv("B")), new("a b/c+d"), new("a b/copy")
 	content := must(os.ReadFile("in/deep/er/long"))
 
 	for _, algorithm := range []types.ChecksumAlgorithm{"", types.ChecksumAlgorithmSha512} {
@@ -47,9 +46,9 @@ func main() {
 	back := must(client.GetObject(ctx, &s3.GetObjectInput{Bucket: bucket, Key: second}))
 	expect(bytes.Equal(must(io.ReadAll(back.Body)), content), "the copy has the uploaded content")
 
-	_, err := client.PutObject(ctx, &s3.PutObjectInput{Bucket: bucket, Key: first, IfNoneMatch: aws.String("*")})
-	var refusal smithy.APIError
-	expect(errors.As(err, &refusal) && refusal.ErrorCode() == "PreconditionFailed", "If-None-Match fails")
+	_, err := client.PutObject(ctx, &s3.PutObjectInput{Bucket: bucket, Key: first, IfNoneMatch: new("*")})
+	refusal, isRefusal := errors.AsType[smithy.APIError](err)
+	expect(isRefusal && refusal.ErrorCode() == "PreconditionFailed", "If-None-Match fails")
 
 	signed := must(s3.NewPresignClient(client).PresignPutObject(ctx, &s3.PutObjectInput{
 		Bucket: bucket, Key: first, Metadata: map[string]string{"Camera": "a b"}, ACL: types.ObjectCannedACLPrivate}))
@@ -60,7 +59,7 @@ func main() {
 	expect(head.Metadata["camera"] == "a b" && *head.ContentLength == 9, "it stores its content and metadata")
 
 	var listed []types.ObjectIdentifier
-	query := &s3.ListObjectsV2Input{Bucket: bucket, Prefix: aws.String("a b/"), MaxKeys: aws.Int32(1)}
+	query := &s3.ListObjectsV2Input{Bucket: bucket, Prefix: new("a b/"), MaxKeys: new(int32(1))}
 	for pages := s3.NewListObjectsV2Paginator(client, query); pages.HasMorePages(); {
 		listed = append(listed, types.ObjectIdentifier{Key: must(pages.NextPage(ctx)).Contents[0].Key})
 	}
