@@ -25,6 +25,7 @@ DIFFERENT = {
     "testListMultipartUpload": "a key marker without an upload ID marker skips that key, as AWS documents",
     "testObjectAnnotations": "it skips itself, because objects have no annotations",
     "testPutObjectPreconditionOnNonExistent": "it skips itself, because If-None-Match on a write must be *",
+    "testPutMultipartObjectWithChecksums": "a copy of a multipart object over 64 MiB keeps its composite checksum",
     "testMakeBucketError": "creating one's own bucket again succeeds, as in us-east-1",
     "testMakeBucketErrorV2": "creating one's own bucket again succeeds, as in us-east-1",
 }
