@@ -13,6 +13,16 @@ log = logging.getLogger("sandstore_workers.dask_process")
 _NETWORK_TIMEOUT_MIN_S = 12  # Dask needs time for ten keep-alive probes, a second apart.
 
 
+def _limit_connecting(pool: Any, timeout_s: float) -> None:
+    """Dask's timeout does not cover its handshake, and the kernel of a frozen peer still accepts connections.
+
+    Dask cancels the connections to a peer that the scheduler removes, but not those of a transfer that starts just
+    afterwards. That happens when two workers are removed together, and the transfer would wait forever.
+    """
+    connect = pool.connect
+    pool.connect = lambda *arguments, **options: asyncio.wait_for(connect(*arguments, **options), timeout_s)
+
+
 async def _run_worker(arguments: dict[str, Any]) -> None:
     from distributed import Worker
 
@@ -22,6 +32,7 @@ async def _run_worker(arguments: dict[str, Any]) -> None:
     async with Worker(arguments["scheduler"], host=arguments["host"], port=arguments["port"], name=arguments["name"],
                       nthreads=arguments["slots"], memory_limit=0, dashboard=False, dashboard_address=HTTP_ADDRESS,
                       death_timeout=3 * arguments["ttl_s"]) as worker:
+        _limit_connecting(worker.rpc, 2 * max(arguments["ttl_s"], _NETWORK_TIMEOUT_MIN_S))
         log.info("joined the scheduler at %s", arguments["scheduler"])
         await worker.finished()
 
