@@ -145,7 +145,8 @@ def http_get(url, timeout=PATIENCE_S / 2):
         with urllib.request.urlopen(url, timeout=timeout) as answer:
             return answer.status, answer.read()
     except urllib.error.HTTPError as error:
-        return error.code, error.read()
+        with error:
+            return error.code, error.read()
 
 
 def data_parent():
