@@ -12,7 +12,8 @@
 //
 // 3. The size of a file that is appended to is changed while the mount holds the kernel's inode lock. If the lock's
 //    holder waits for the mount, the size is changed without it, and rule 1 goes by the size that an append has taken.
-// 4. An append can wait for the page of a held read. That read gets the old bytes (LastPage).
+// 4. An append can wait for the page of a held read. That read gets the old bytes (LastPage). Some kernels wait for
+//    that page again after the append's reply, to drop it; the read then gets the append's bytes too.
 //
 // A step that finds no reader's descriptor opens the file by its path, which causes lookups. So:
 //

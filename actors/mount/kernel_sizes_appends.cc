@@ -172,6 +172,7 @@ void KernelSizes::note_written_bytes(uint64_t inode, uint64_t offset, std::strin
     const uint64_t size = appends ? offset : bounds_[inode].high;
     if (LastPage offered = std::exchange(file.offered_page, {}); offered.end() == size)
         file.last_page = std::move(offered);
+    file.filled_page = file.has_reader ? file.last_page.filled_with(offset, bytes, page_bytes()) : LastPage();
     offset + bytes.size() >= size ? file.last_page.set_end(offset, bytes, page_bytes())
                                   : file.last_page.overlay(offset, bytes, page_bytes());
     note_write(inode, offset + bytes.size(), appends ? offset : 0);
@@ -226,6 +227,12 @@ void KernelSizes::unblock_writer(uint64_t inode, Resize& resize, Context& contex
     const File::Read read = held->read;
     std::optional<std::string_view> bytes = file->last_page.get(read.offset, size);
     if (!bytes) bytes = file->offered_page.get(read.offset, size);
+    // A write that has its reply can wait for the page too. It then raises the size, so the read needs its bytes.
+    if (const uint64_t end = bounds_[inode].unseen.value_or(0); !bytes && end > size) {
+        bytes = file->last_page.get(read.offset, end);
+        if (!bytes && read.length <= page_bytes())
+            bytes = file->filled_page.get(read.offset, read.offset + read.length);
+    }
     if (!bytes && read.length <= page_bytes()) return;
     resize.reads.erase(held);
     // Only read-ahead asks for several pages. After an error, the kernel asks for those that it needs, one at a time.

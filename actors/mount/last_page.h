@@ -22,6 +22,13 @@ class LastPage {
         return std::string_view(bytes_).substr(offset - offset_);
     }
 
+    // This page as a write at its end fills it. Empty if the write begins elsewhere, or leaves room in the page.
+    LastPage filled_with(uint64_t offset, std::string_view bytes, uint64_t page_bytes) const {
+        const uint64_t room = page_bytes - offset % page_bytes;
+        if (offset != end() || bytes.size() < room) return {};
+        return {offset_, std::string(bytes_).append(bytes.substr(0, room))};
+    }
+
     // The file now ends with `bytes`.
     void set_end(uint64_t offset, std::string_view bytes, uint64_t page_bytes) {
         const uint64_t page = (offset + bytes.size()) / page_bytes * page_bytes;

@@ -124,6 +124,7 @@ struct OpenFile {
     bool may_cache_end = true;  // The kernel may have the page that the next append begins in.
     LastPage last_page;
     LastPage offered_page;  // For a size that the kernel may have adopted since.
+    LastPage filled_page;   // The former last page, if the latest write has filled it.
 
     uint64_t changed_us = 0;  // Locations of bytes that were fetched before this time are out of date.
     ReadAhead ahead;
