@@ -3,6 +3,7 @@
 #   cmake -S . -B build -DSANDSTORE_GIT_URL=URL       fetches Sandstore and compiles the library
 cmake_minimum_required(VERSION 3.25...4.4)
 project(sandstore_example LANGUAGES CXX)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)  # There are none, and with clang the scan needs a further package.
 
 set(SANDSTORE_GIT_URL "" CACHE STRING "Git repository to fetch Sandstore from; empty: use the installed library")
 set(SANDSTORE_GIT_TAG HEAD CACHE STRING "Branch, tag or commit to fetch")

@@ -1,6 +1,7 @@
 # A project of its own, which library_test.py builds against the installed library.
 cmake_minimum_required(VERSION 3.25...4.4)
 project(library_checks LANGUAGES CXX)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 find_package(Sandstore 0.1 REQUIRED)
 find_package(Sandstore REQUIRED)  # A project may ask more than once.
 
