@@ -24,6 +24,14 @@ RWF_NOAPPEND = 0x20
 ROUNDS = int(os.environ.get("SANDSTORE_TEST_ROUNDS", "15"))
 
 
+def write_with_flags(descriptor, data, offset, flags):
+    """Like os.pwritev(), which takes no flags in a Python that was built for an old glibc, such as conda-forge's."""
+    buffer = ctypes.create_string_buffer(data)
+    vector = struct.pack("PN", ctypes.addressof(buffer), len(data))
+    if ctypes.CDLL(None, use_errno=True).pwritev2(descriptor, vector, 1, ctypes.c_int64(offset), flags) < 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+
+
 def put(path, content):
     with open(path, "wb") as file:
         file.write(content)
@@ -199,7 +207,7 @@ class Guarantees(MountTest):
         self.assertEqual(sorted(get(f"{one}/log").splitlines()), expected)
         descriptor = self.opened(f"{one}/log", os.O_WRONLY | os.O_APPEND)
         try:
-            os.pwritev(descriptor, [b"ONE"], 0, RWF_NOAPPEND)
+            write_with_flags(descriptor, b"ONE", 0, RWF_NOAPPEND)
         except OSError as error:  # Linux before 6.9.
             self.assertEqual(error.errno, errno.EOPNOTSUPP)
         else:
