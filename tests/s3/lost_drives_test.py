@@ -33,6 +33,8 @@ class LostDrives(DrivesTest):
         os.kill(pid, signal.SIGSTOP)
         (drive / ".sandstore").rename(self.home / f"lost-{node}")
         os.kill(pid, signal.SIGKILL)
+        # Until its last thread has ended, the kernel still gives it connections, and then resets them.
+        wait_until(f"{node} has ended", lambda: not os.path.exists(f"/proc/{pid}"), RECOVERY_S)
 
     def replicas(self):
         """The nodes of each Raft group, by table. The root group comes first."""
