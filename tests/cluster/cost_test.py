@@ -453,6 +453,9 @@ class CostTest(harness.ClusterTest):
         surroundings.set_up(node)
         grow(range(surroundings.count))
         steps(*surroundings.requests.values())(node)  # Their first run adds metric series.
+        if surroundings.flags is UNCACHED:  # Rows stay in memory until a checkpoint has written their pages.
+            first = next(iter(surroundings.requests.values()))
+            harness.wait_until("the rows are read from pages", lambda: least_work(node, first)["pages"])
         overhead = allocated_by_measuring(node)
         small = {name: least_work(node, request) for name, request in surroundings.requests.items()}
         overhead = min(overhead, allocated_by_measuring(node), *(work[ALLOCATED] for work in small.values()))
