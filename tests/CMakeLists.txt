@@ -7,7 +7,8 @@ include(suites.cmake)
 function(sandstore_optimize target)
     string(TOUPPER "CMAKE_CXX_FLAGS_${CMAKE_BUILD_TYPE}" flags)
     if("${${flags}}" MATCHES "-O[1-3]")  # Otherwise the product's precompiled header would not fit.
-        target_compile_options(${target} PRIVATE -O1)
+        # GCC 16 accepts that header only at its own level.
+        target_compile_options(${target} PRIVATE $<IF:$<CXX_COMPILER_ID:GNU>,${CMAKE_MATCH_0},-O1>)
         sandstore_reuse_headers(${target} sandstore_precompiled)
     endif()
 endfunction()
