@@ -21,6 +21,7 @@ std::string changed_address_advice(const std::string& settings_path, const Envir
     const std::optional<SocketAddress> address = host.empty() ? std::nullopt : numeric_address({host, 0});
     if (!address) return "";
     const FileDescriptor probe(::socket(address->storage.ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+    if (probe.number() < 0) return "";
     if (::bind(probe.number(), address->get(), address->length) == 0 || errno != EADDRNOTAVAIL) return "";
     return str_cat("this node advertises ", advertised, ", but this machine does not have that IP address. If it has ",
                    "changed, replace ", host, " everywhere in ", settings_path, ", and restart the node");
