@@ -19,9 +19,11 @@ class Hosts(ConsoleTest):
                 MINIO_ROOT_USER=ROOT_KEY[0], MINIO_ROOT_PASSWORD=ROOT_KEY[1], HOME=str(self.folder))))
             self.addCleanup(hosts[-1].start().kill)
         self.origins.append(f"http://127.0.0.1:{console}")
-        wait_until("the host may be stopped", lambda: http_get(f"{self.origins[-1]}/health?maintenance", 15)[0] == 200,
+        # The verdict changes while a new cluster settles.
+        checks = (f"{self.origins[-1]}/health?maintenance",
+                  f"http://127.0.0.1:{port}/minio/health/cluster?maintenance=true")
+        wait_until("the host may be stopped", lambda: all(http_get(url, 15)[0] == 200 for url in checks),
                    4 * PATIENCE_S)
-        self.assertEqual(http_get(f"http://127.0.0.1:{port}/minio/health/cluster?maintenance=true", 15)[0], 200)
         return hosts
 
     def look(self, name: str) -> None:

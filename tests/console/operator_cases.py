@@ -6,6 +6,7 @@ import re
 import unittest
 
 from browser_kit import MARKUP, ConsoleTest, quote, wait_until
+from harness import SANDSTORE, run
 from mount_test import can_mount, unmount
 
 
@@ -57,6 +58,7 @@ class Operations(ConsoleTest):
         point.mkdir()
         store.put_file(f"/mounted/{MARKUP}", "data")
         store.as_root("mount", str(point))
+        self.addCleanup(run, [SANDSTORE, "umount", str(point)])  # A killed mount leaves its directory immutable.
         self.addCleanup(unmount, point)
         locked = self.enterContext(open(point / "mounted" / MARKUP))
         fcntl.flock(locked, fcntl.LOCK_EX)
