@@ -318,10 +318,14 @@ void KernelCache::acknowledge_batch() {
     completed_ = sent_;
 }
 
-bool KernelCache::is_being_invalidated(uint64_t inode) const {
+uint64_t KernelCache::last_invalidation(uint64_t inode) const {
+    if (postponed_.contains(inode)) return UINT64_MAX;
     const auto found = nodes_.find(inode);
-    return everything_ > completed_ || postponed_.contains(inode) ||
-           (found != nodes_.end() && found->second.invalidation > completed_);
+    return std::max(everything_, found == nodes_.end() ? 0 : found->second.invalidation);
+}
+
+bool KernelCache::is_being_invalidated(uint64_t inode) const {
+    return last_invalidation(inode) > completed_;
 }
 
 uint64_t KernelCache::current_bytes(uint64_t inode) const {

@@ -98,6 +98,7 @@ class KernelCache {
     // Invalidations are numbered in order. All up to completed() have taken effect.
     uint64_t queued() const { return queued_; }
     uint64_t completed() const { return completed_; }
+    uint64_t last_invalidation(uint64_t inode) const;  // Its number. It may have completed. 0: there was none.
     bool is_being_invalidated(uint64_t inode) const;
     // The offset up to which no incomplete invalidation concerns the inode's pages. UINT64_MAX: none does.
     uint64_t current_bytes(uint64_t inode) const;

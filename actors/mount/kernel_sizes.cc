@@ -159,11 +159,23 @@ bool KernelSizes::is_overtaken(const Call& call, uint64_t inode, uint64_t stored
            !found->second.has_reached(size_needed_by(call, stored_size));
 }
 
-bool KernelSizes::has_overtaken_reply(uint64_t inode, const Resize& resize) const {
+// Rules 9 and 10.
+bool KernelSizes::has_size_for(const HeldReply& reply, uint64_t inode, const Resize& resize) const {
     const Bounds& bounds = bounds_.at(inode);
-    return std::ranges::any_of(resize.replies, [&bounds](const HeldReply& reply) {
-        return reply.as_of_call < bounds.first_call && !bounds.has_reached(reply.size_min);
+    return bounds.has_reached(reply.size_min) &&
+           (bounds.high <= reply.size_max || reply.as_of_call < resize.adopted_call);
+}
+
+bool KernelSizes::has_overtaken_reply(uint64_t inode, const Resize& resize) const {
+    return std::ranges::any_of(resize.replies, [&](const HeldReply& reply) {
+        return reply.as_of_call < bounds_.at(inode).first_call && !has_size_for(reply, inode, resize);
     });
+}
+
+// The kernel has a size that is recent enough for all calls before `next_call`.
+void KernelSizes::note_adopted(uint64_t inode, Resize& resize, uint64_t next_call) {
+    bounds_[inode].first_call = std::max(bounds_[inode].first_call, next_call);
+    resize.adopted_call = std::max(resize.adopted_call, next_call);
 }
 
 void KernelSizes::hold_reply(const Call& call, const pb::Attributes& attributes, uint64_t stored_size, bool is_entry,
@@ -240,7 +252,7 @@ void KernelSizes::release_replies(uint64_t inode, Resize& resize, uint64_t next_
     const Bounds& bounds = bounds_[inode];
     for (HeldReply& reply : std::exchange(resize.replies, {})) {
         const bool gives_up = next_call == UINT64_MAX;
-        if (!gives_up && (reply.as_of_call >= next_call || !bounds.has_reached(reply.size_min))) {
+        if (!gives_up && (reply.as_of_call >= next_call || !has_size_for(reply, inode, resize))) {
             resize.replies.push_back(std::move(reply));
         } else {
             const bool is_same = reply.size == bounds.low && reply.size == bounds.high;
@@ -265,7 +277,7 @@ void KernelSizes::advance(uint64_t inode, Context& context) {
     if (resize.is_pausing) return;
     if (!resize.needs_probe && resize.target && resize.target->attributes.size() == bounds.high &&
         mount_.kernel.has_permissions_of(resize.target->attributes)) {
-        bounds.first_call = std::max(bounds.first_call, resize.target->next_call);
+        note_adopted(inode, resize, resize.target->next_call);
         resize.target.reset();
         if (resize.lock.is_held()) resize.lock.phase = Lock::Phase::kUsed;
     }
@@ -364,7 +376,7 @@ void KernelSizes::on_probed(uint64_t inode, Resize& resize, uint64_t size, Conte
     const uint64_t offered = attempt.target.attributes.size();
     if (size == offered) {
         bounds.unseen.reset();
-        bounds.first_call = std::max(bounds.first_call, attempt.target.next_call);
+        note_adopted(inode, resize, attempt.target.next_call);
         resize.attempt.reset();
         resize.failures = 0;
     } else if (attempt.phase == Attempt::Phase::kEnded || size != attempt.old_size) {
@@ -432,16 +444,20 @@ void KernelSizes::on_fetched(uint64_t inode, Resize& resize, Target target, Cont
 
 void KernelSizes::begin_attempt(uint64_t inode, Resize& resize, Context& context) {
     if (waits_for_target_page(inode, resize, context)) return;
-    const Bounds& bounds = bounds_[inode];
+    Bounds& bounds = bounds_[inode];
     resize.attempt = Attempt{.id = next_attempt_++, .target = *resize.target, .old_size = bounds.low};
-    const Next padding_gone = [this, inode, id = resize.attempt->id](Context& turn) {
+    bounds.padding.cached_until.reset();
+    Next padding_gone = [this, inode, id = resize.attempt->id](Context& turn) {
         Resize& now = resizes_.at(inode);
         --now.steps;
         if (now.attempt && now.attempt->id == id) now.attempt->is_dropped = true;
         advance(inode, turn);
     };
-    const auto dropped = [this, inode, size = resize.target->attributes.size(), padding_gone](
-                             const Message&, Context& turn) { after_readers(inode, size, padding_gone, turn); };
+    const uint64_t size = resize.target->attributes.size();
+    if (size > bounds.low) padding_gone = retire_padding(inode, std::move(padding_gone));
+    const auto dropped = [this, inode, size, padding_gone](const Message&, Context& turn) {
+        after_readers(inode, size, padding_gone, turn);
+    };
     ++resize.steps;
     send_step(pb::InodeStep::DROP_PAGES, inode, dropped, context);
     continue_attempt(inode, resize, context);
@@ -586,6 +602,7 @@ void KernelSizes::restore(const SavedState& state) {
         if (saved.has_coming_write()) bounds.coming_write = saved.coming_write();
         if (saved.has_unseen()) bounds.unseen = saved.unseen();
         bounds.is_truncated = saved.is_truncated();
+        bounds.padding.replies = 1;  // The earlier process may have sent any.
     }
 }
 

@@ -30,7 +30,8 @@
 // because it wakes those that wait for the page. So:
 //
 // 8. A write or a refresh raises the size above the end of a short reply only when that reply's thread has moved on.
-//    The mount does not learn of a reader that finds the page in the cache.
+//    A reader that finds the page in the cache makes no call. So if the page may have been dropped, the size also waits
+//    until each thread of the reading processes has slept or run (InodeStep.AWAIT_READERS).
 //
 // The kernel ignores a reply that overlaps a write, and the caller then reads up to the kernel's size. The write may go
 // by an outdated size, and raises it only when its thread runs again. So:
@@ -38,6 +39,8 @@
 // 9. The reply to a query waits until the kernel is known to have at least the size that was found in the cluster.
 //    Since writes would foil every refresh, the mount then takes the inode lock as in rule 3, for any kind of writer.
 //    If the kernel refuses that lock, the reply waits for a limited time.
+// 10. Likewise, an open that finds the file shorter waits until the kernel has that size or a later one from the
+//    cluster. Otherwise its reads could get the old bytes of rule 4.
 //
 // All other held calls end at the mount's timeout, and a change of size ends when no call waits for it. A read whose
 // size cannot be set fails with ESTALE.
@@ -101,9 +104,9 @@ class KernelSizes : public MountPart {
     bool can_grow_with_pages(const pb::Attributes& attributes, const Context& context) const;
     void keep_pages(const pb::Attributes& attributes, pb::KernelReply* reply, Context& context);
 
-    uint64_t lowest_size(uint64_t inode) const;
+    uint64_t highest_size(uint64_t inode) const;  // That the kernel may have, or is about to get.
     // Runs `next` when rule 4 has its bytes, and cannot give a new reader any from before its open.
-    // `size_before`: lowest_size() when the open began.
+    // `size_before`: highest_size() when the open began.
     void prepare_open(const Call& call, const pb::Attributes& attributes, uint64_t size_before, Next next,
                       Context& context);
 
@@ -112,6 +115,15 @@ class KernelSizes : public MountPart {
     void restore(const SavedState& state);
 
  private:
+    // The short replies whose padded page a reader may still hold (rule 8).
+    struct Padding {
+        bool is_pending() const { return replies != retired; }
+
+        uint64_t replies = 0;
+        uint64_t retired = 0;  // The pages of this many are gone, and no reader has them.
+        // The page is still cached unless the inode has an invalidation with a higher number. Nothing: that is unknown.
+        std::optional<uint64_t> cached_until;
+    };
     // The kernel applies a reply when the calling thread runs again, and ignores one that was overtaken.
     struct Bounds {
         void include(uint64_t size);
@@ -127,6 +139,7 @@ class KernelSizes : public MountPart {
         std::optional<uint64_t> unseen;        // The result of this mount's last change, until a probe has shown it.
         uint32_t truncations = 0;              // In flight.
         bool is_truncated = false;             // No other size has followed that of a truncation.
+        Padding padding;
     };
     struct HeldRead {
         uint64_t end() const { return read.offset + bytes.size(); }
@@ -147,7 +160,8 @@ class KernelSizes : public MountPart {
         uint64_t as_of_call = 0;  // It needs a size that is recent enough for the call with this number.
         uint64_t size = 0;
         Release release;
-        uint64_t size_min = 0;  // Rule 9.
+        uint64_t size_min = 0;           // Rule 9.
+        uint64_t size_max = UINT64_MAX;  // Rule 10.
     };
     struct Target {
         pb::Attributes attributes;
@@ -183,6 +197,7 @@ class KernelSizes : public MountPart {
         Lock lock;
         LastPage target_page;
         uint64_t newest_call = 0;          // The highest Target::next_call so far.
+        uint64_t adopted_call = 0;         // Likewise of the targets that the kernel has adopted.
         uint64_t version = 0;              // Rises with all that outdates a probe in flight.
         uint64_t truncations = 0;          // Likewise for a fetch.
         uint64_t probe_write_end = 0;      // Of the writes since the probe began,
@@ -200,6 +215,8 @@ class KernelSizes : public MountPart {
     void send_safe_reads(uint64_t inode, Resize& resize, Context& context);
     void read_again(uint64_t inode, Resize& resize, uint64_t size, Context& context);
     void release_replies(uint64_t inode, Resize& resize, uint64_t next_call, Context& context);
+    bool has_size_for(const HeldReply& reply, uint64_t inode, const Resize& resize) const;
+    void note_adopted(uint64_t inode, Resize& resize, uint64_t next_call);
     bool has_overtaken_reply(uint64_t inode, const Resize& resize) const;
     void release_early(uint64_t inode, Resize& resize, const std::function<bool(const Call&)>& is_due,
                        Context& context);
@@ -235,6 +252,11 @@ class KernelSizes : public MountPart {
     void send_padded(uint64_t inode, const File::Read& read, Payload bytes, Context& context);
     // Runs `next` when rule 8 allows this size, which is usually at once.
     void after_readers(uint64_t inode, uint64_t size, const Next& next, Context& context, uint64_t waited_us = 0);
+    // Call it before the last page is dropped, and its result afterwards. That runs `next` when no reader has the page.
+    Next retire_padding(uint64_t inode, Next next);
+    // Runs `next` when each reader has either the cached last page or none.
+    void after_stale_padding(uint64_t inode, const Next& next, Context& context);
+    void await_readers(uint64_t inode, const Next& next, Context& context);
     static bool has_taken_size(const pb::ThreadState& state, PaddedRead* read, const Context& context);
 
     std::map<uint64_t, Bounds> bounds_;            // Of the regular files that the kernel knows.

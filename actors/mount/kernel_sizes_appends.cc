@@ -24,9 +24,14 @@ bool KernelSizes::has_appender(uint64_t inode) const {
     return file != nullptr && file->has_appender;
 }
 
-uint64_t KernelSizes::lowest_size(uint64_t inode) const {
+uint64_t KernelSizes::highest_size(uint64_t inode) const {
     const auto found = bounds_.find(inode);
-    return found == bounds_.end() ? 0 : found->second.low;
+    uint64_t size = found == bounds_.end() ? 0 : found->second.high;
+    if (const auto resize = resizes_.find(inode); resize != resizes_.end()) {
+        if (const auto& target = resize->second.target) size = std::max(size, target->attributes.size());
+        if (const auto& attempt = resize->second.attempt) size = std::max(size, attempt->target.attributes.size());
+    }
+    return size;
 }
 
 void KernelSizes::answer_append(const Call& call, uint64_t inode, uint64_t offset, uint64_t end, Context& context) {
@@ -44,10 +49,11 @@ void KernelSizes::answer_append(const Call& call, uint64_t inode, uint64_t offse
         const auto dropped = [next](const Message&, Context& last) { next(last); };
         mount_.requests.ask_kernel(std::move(request), dropped, turn, mount_.settings.timeout_us());
     };
-    const Next answer = hold_write(call, inode, end);
+    const Next answer = retire_padding(inode, hold_write(call, inode, end));
     // A page that is written in part becomes readable only if it was cached before.
     const uint64_t first = page_of(offset);
-    const uint64_t whole = std::exchange(file.may_cache_end, false) ? first + page_bytes() : first;
+    const bool may_be_cached = std::exchange(file.may_cache_end, false) || bounds_[inode].padding.is_pending();
+    const uint64_t whole = may_be_cached ? first + page_bytes() : first;
     const uint64_t rest = std::max(whole, page_of(offset + page_bytes() - 1));
     const Next drop_rest = [drop, answer, rest, last = page_of(end)](Context& turn) { drop(rest, last, answer, turn); };
     // The readers come first: one that has its reply may still hold the page's lock, at which the drop would end.
@@ -57,7 +63,9 @@ void KernelSizes::answer_append(const Call& call, uint64_t inode, uint64_t offse
 
 void KernelSizes::answer_write(const Call& call, uint64_t inode, uint64_t end, Context& context) {
     if (!mount_.files.at(inode).has_reader) return mount_.calls.answer(call, pb::Status(), context);
-    after_readers(inode, end, hold_write(call, inode, end), context);
+    const Next answer = hold_write(call, inode, end);
+    const Next extend = [this, inode, answer](Context& turn) { after_stale_padding(inode, answer, turn); };
+    after_readers(inode, end, bounds_[inode].unseen == end ? extend : answer, context);
 }
 
 KernelSizes::Next KernelSizes::hold_write(const Call& call, uint64_t inode, uint64_t end) {
@@ -132,7 +140,7 @@ void KernelSizes::ask_for_lock(uint64_t inode, Resize& resize, Context& context)
 bool KernelSizes::waits_for_lock(uint64_t inode, Resize& resize, Context& context) {
     if (resize.lock.phase != Lock::Phase::kWanted) return resize.lock.phase == Lock::Phase::kReleased;
     const uint32_t polls = resize.lock.polls++;
-    // Only beside an appender does prepare_open() check the old bytes.
+    // Only beside an appender does prepare_open() fetch the old bytes.
     if (polls > 1 && has_appender(inode)) unblock_writer(inode, resize, context);
     // The holder may be lseek(2) with a held reply, or a write into the page of a held read.
     if (polls >= kLockPollsMax && polls % 4 != 0) return false;
@@ -250,7 +258,8 @@ void KernelSizes::prepare_open(const Call& call, const pb::Attributes& attribute
         const auto release = [next = std::move(next)](std::optional<uint64_t>, Context& turn) { next(turn); };
         const uint64_t latest_call = mount_.calls.next_number() - 1;
         bounds_[inode].first_call = std::min(bounds_[inode].first_call, latest_call);
-        resize.replies.push_back({call, latest_call, attributes.size(), release});
+        const uint64_t size_max = planted("open-keeps-truncated-size") ? UINT64_MAX : attributes.size();
+        resize.replies.push_back({call, latest_call, attributes.size(), release, 0, size_max});
         ask_for_lock(inode, resize, context);
         return advance(inode, context);
     }

@@ -1,6 +1,7 @@
 // Rule 8 of kernel_sizes.h: waiting for the readers that may hold a padded page.
 #include <algorithm>
 #include <map>
+#include <set>
 #include <utility>
 
 #include "actors/mount/mount.h"
@@ -11,6 +12,7 @@ namespace sandstore {
 namespace {
 
 constexpr size_t kPaddedReadsMax = 256;
+constexpr size_t kAwaitedReadersMax = 1024;
 constexpr uint64_t kReaderPauseUs = 100;
 constexpr uint64_t kReaderPauseMaxUs = 5'000;
 // A reader that gets no CPU time at all must not stop the file's writers for ever.
@@ -32,6 +34,10 @@ void KernelSizes::note_call(const Call& call) {
 }
 
 void KernelSizes::send_padded(uint64_t inode, const File::Read& read, Payload bytes, Context& context) {
+    Padding& padding = bounds_[inode].padding;
+    if (!padding.is_pending()) padding.cached_until = mount_.kernel.completed();
+    if (resizes_.contains(inode)) padding.cached_until.reset();  // A refresh drops all pages.
+    ++padding.replies;
     // Thread 0 is in another PID namespace. Read-ahead can be answered after its thread has moved on.
     const bool may_be_waiting = read.call.thread != 0 && !mount_.calls.has_later_call(read.call, follows_reads);
     if (may_be_waiting && padded_reads_[read.call.thread].call <= read.call.number)
@@ -72,6 +78,50 @@ void KernelSizes::after_readers(uint64_t inode, uint64_t size, const Next& next,
         mount_.requests.after(pause_us, again, turn);
     };
     mount_.requests.ask_kernel(std::move(request), probed, context, kNoTimeoutUs);
+}
+
+KernelSizes::Next KernelSizes::retire_padding(uint64_t inode, Next next) {
+    const Padding& padding = bounds_[inode].padding;
+    if (!padding.is_pending()) return next;
+    const Next retire = [this, inode, replies = padding.replies, next = std::move(next)](Context& turn) {
+        if (const auto found = bounds_.find(inode); found != bounds_.end())
+            found->second.padding.retired = std::max(found->second.padding.retired, replies);
+        next(turn);
+    };
+    return [this, inode, retire](Context& turn) { await_readers(inode, retire, turn); };
+}
+
+// A write updates the cached page in place, so it need not wait for the readers of that one.
+void KernelSizes::after_stale_padding(uint64_t inode, const Next& next, Context& context) {
+    const Padding& padding = bounds_[inode].padding;
+    const bool is_cached = padding.cached_until >= mount_.kernel.last_invalidation(inode) && !has_appender(inode);
+    if (!padding.is_pending() || is_cached) return next(context);
+    const auto completed = resizes_.contains(inode) ? std::nullopt : std::optional(mount_.kernel.completed());
+    const Next settle = [this, inode, completed, attempts = next_attempt_, next](Context& turn) {
+        if (attempts == next_attempt_) bounds_[inode].padding.cached_until = completed;
+        next(turn);
+    };
+    await_readers(inode, settle, context);
+}
+
+// The threads that have called for pages stand for the processes that have inherited a descriptor.
+void KernelSizes::await_readers(uint64_t inode, const Next& next, Context& context) {
+    const File* file = mount_.files.find_file(inode);
+    if (file == nullptr || planted("size-grows-under-cached-page")) return next(context);
+    std::set<uint32_t> threads(file->recent_readers.begin(), file->recent_readers.end());
+    threads.insert(file->last_reader);
+    for (const auto& [handle, thread] : file->openers) {
+        if (threads.size() >= kAwaitedReadersMax) break;
+        if (mount_.files.handles().at(handle).reads) threads.insert(thread);
+    }
+    threads.erase(0);
+    if (threads.empty()) return next(context);
+    pb::ForgetCached request;
+    request.mutable_step()->set_kind(pb::InodeStep::AWAIT_READERS);
+    request.mutable_step()->set_inode(inode);
+    request.mutable_step()->mutable_threads()->Add(threads.begin(), threads.end());
+    const auto awaited = [next](const Message&, Context& turn) { next(turn); };
+    mount_.requests.ask_kernel(std::move(request), awaited, context, kNoTimeoutUs);
 }
 
 // Between its page and the size a reader is runnable, or blocked while other threads take turns with the page's lock.

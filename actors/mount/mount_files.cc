@@ -102,7 +102,7 @@ void MountFiles::open(const Call& call, const pb::OpenFile& request, Context& co
     if (request.has_create()) return create(call, request, context);
     if (mount_.delegations.open_deferred(call, request, context)) return;
     const uint64_t handle = request.directory() ? 0 : make_handle(request.inode(), request, context);
-    if (handle != 0) handles_.at(handle).size_at_open = mount_.sizes.lowest_size(request.inode());
+    if (handle != 0) handles_.at(handle).size_at_open = mount_.sizes.highest_size(request.inode());
     const auto found = [this, handle, request](const Call& asked, const Message& reply, Context& turn) {
         const bool has_caught_up = reply->query_result().has_changes() || (request.inode() & kViewInode) != 0;
         if (has_caught_up || status_of_answer(reply).code() != pb::STATUS_OK) {
@@ -149,15 +149,17 @@ void MountFiles::on_open_stat(const Call& call, uint64_t handle, const pb::OpenF
     if (mount_.changes.is_unchanged(attributes.inode(), call.known))
         mount_.attributes.cache_attributes(attributes, context);
     File& file = files_.at(request.inode());
-    if (!file.has_appender && keeps_first_pages(request.inode()))
-        return open_after_drop(call, handle, attributes, context);
-    if (!file.has_appender || !(file.has_reader || request.read()))
+    // Only a file that was open before can have old bytes in its record.
+    const bool is_shortened = file.first_handle != handle && attributes.size() < handles_.at(handle).size_at_open;
+    const bool needs_size = file.has_appender || is_shortened;
+    if (!needs_size && keeps_first_pages(request.inode())) return open_after_drop(call, handle, attributes, context);
+    if (!needs_size || !(file.has_reader || request.read()))
         return finish_open(call, handle, attributes, std::nullopt, context);
-    open_beside_appender(call, handle, attributes, context);
+    open_after_size(call, handle, attributes, context);
 }
 
-void MountFiles::open_beside_appender(const Call& call, uint64_t handle, const pb::Attributes& attributes,
-                                      Context& context) {
+void MountFiles::open_after_size(const Call& call, uint64_t handle, const pb::Attributes& attributes,
+                                 Context& context) {
     const auto prepared = [this, call, handle, attributes](Context& turn) {
         if (mount_.calls.has_ended(call)) return fail_open(call, handle, pb::Status(), turn);
         finish_open(call, handle, attributes, std::nullopt, turn);
@@ -180,7 +182,7 @@ void MountFiles::open_after_drop(const Call& call, uint64_t handle, const pb::At
         if (!std::exchange(*is_waiting, false)) return;
         if (mount_.calls.has_ended(call)) return fail_open(call, handle, pb::Status(), turn);
         // An appender that has come since needs what prepare_open() does.
-        if (files_.at(attributes.inode()).has_appender) return open_beside_appender(call, handle, attributes, turn);
+        if (files_.at(attributes.inode()).has_appender) return open_after_size(call, handle, attributes, turn);
         finish_open(call, handle, attributes, std::nullopt, turn, is_dropped);
     };
     mount_.requests.after(

@@ -35,7 +35,7 @@ class MountFiles : public MountPart {
                       Context& context);
     bool keeps_first_pages(uint64_t inode) const;
     void open_after_drop(const Call& call, uint64_t handle, const pb::Attributes& attributes, Context& context);
-    void open_beside_appender(const Call& call, uint64_t handle, const pb::Attributes& attributes, Context& context);
+    void open_after_size(const Call& call, uint64_t handle, const pb::Attributes& attributes, Context& context);
     void create(const Call& call, const pb::OpenFile& request, Context& context);
     void open_existing(const Call& call, const pb::OpenFile& request, Context& context);
     bool note_create_conflict(uint32_t thread, const std::string& name);

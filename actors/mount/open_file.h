@@ -96,6 +96,14 @@ struct OpenFile {
         attributes->set_stored_bytes(std::min(attributes->size(), attributes->stored_bytes() + written_end));
     }
 
+    void note_reader(uint32_t thread) {
+        constexpr size_t kRecentReadersMax = 64;
+        last_reader = thread;
+        std::erase(recent_readers, thread);
+        recent_readers.push_back(thread);
+        if (recent_readers.size() > kRecentReadersMax) recent_readers.erase(recent_readers.begin());
+    }
+
     std::optional<Deferred> deferred;
     uint64_t handles = 0;
     uint64_t writers = 0;                  // Of these.
@@ -104,6 +112,7 @@ struct OpenFile {
     bool has_reader = false;               // Some open for reading has succeeded.
     bool has_appender = false;             // Likewise for appending.
     uint32_t last_reader = 0;              // A thread.
+    std::vector<uint32_t> recent_readers;  // Threads that have sent a read, the latest last.
     std::map<uint64_t, uint32_t> openers;  // Threads, by handle.
     bool notes_read = false;               // The next read updates the access time.
 

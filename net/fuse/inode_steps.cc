@@ -202,7 +202,8 @@ void InodeSteps::on_poll(int /*descriptor*/, short /*events*/, void* self) {
 }
 
 void InodeSteps::work(pb::InodeStep::Kind kind) {
-    const bool may_wait = kind == pb::InodeStep::DROP_PAGES || keep_only_descriptor(completions_);
+    const bool calls_mount = kind != pb::InodeStep::DROP_PAGES && kind != pb::InodeStep::AWAIT_READERS;
+    const bool may_wait = !calls_mount || keep_only_descriptor(completions_);
     std::call_once(has_device_, [this] { device_ = device_of(cached_facts(AT_FDCWD, directory_)); });
     std::error_code no_proc;  // Its thread ids may be those of another PID namespace.
     const std::string name_in_proc = std::filesystem::read_symlink("/proc/thread-self", no_proc);
@@ -228,6 +229,10 @@ void InodeSteps::work(pb::InodeStep::Kind kind) {
 
 pb::KernelReply InodeSteps::carry_out(const pb::InodeStep& step) const {
     pb::KernelReply reply;
+    if (step.kind() == pb::InodeStep::AWAIT_READERS) {
+        await_preempted_threads({step.threads().begin(), step.threads().end()});
+        return reply;
+    }
     if (step.kind() == pb::InodeStep::DROP_PAGES) {
         const auto has_none = [&step](uint32_t thread) {
             return has_no_shared_mapping(static_cast<pid_t>(thread), step.inode());

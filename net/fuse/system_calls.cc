@@ -14,6 +14,7 @@
 #include <filesystem>
 #include <fstream>
 #include <map>
+#include <set>
 #include <sstream>
 #include <string>
 #include <string_view>
@@ -29,6 +30,11 @@ namespace {
 constexpr int kProcReadsMax = 20;
 constexpr std::chrono::microseconds kProcReadPause(250);
 constexpr uint64_t kNoAppendFlag = 0x20;  // RWF_NOAPPEND, which older headers lack.
+constexpr std::chrono::seconds kPreemptedWaitMax(5);
+constexpr std::chrono::microseconds kPreemptedPause(50);
+constexpr std::chrono::microseconds kPreemptedPauseMax(5'000);
+// Interrupts count as a thread's CPU time, so this is far more than the instructions in question take.
+constexpr uint64_t kProgressCpuNs = 500'000;
 
 constexpr uint64_t bit_of_signal(int number) {
     return uint64_t{1} << (number - 1);
@@ -97,6 +103,44 @@ bool waits_for_file_lock(pid_t thread) {
     return std::ranges::find(kFunctions, function) != kFunctions.end();
 }
 
+struct Scheduling {
+    char state = 0;  // As ps(1) shows it. 0: /proc does not tell.
+    uint64_t sleeps = 0;
+    std::optional<uint64_t> cpu_ns;
+};
+
+// /proc/TID/stat has the state and the time, but reading it waits for an execve(2), which may be waiting for this
+// process.
+Scheduling scheduling_of(pid_t thread) {
+    Scheduling found;
+    std::ifstream status(str_cat("/proc/", thread, "/status"));
+    for (std::string line; std::getline(status, line);) {  // "State:\tR (running)"
+        if (line.starts_with("State:")) std::istringstream(line.substr(line.find(':') + 1)) >> found.state;
+        if (line.starts_with("voluntary_ctxt_switches:"))
+            found.sleeps = std::strtoull(line.c_str() + line.find(':') + 1, nullptr, 10);
+    }
+    static const bool kHasTimes = [] {  // A kernel can be built without them, or report zeros.
+        uint64_t own_ns = 0;
+        std::ifstream("/proc/self/schedstat") >> own_ns;
+        return own_ns != 0;
+    }();
+    if (uint64_t cpu_ns = 0; kHasTimes && std::ifstream(str_cat("/proc/", thread, "/schedstat")) >> cpu_ns)
+        found.cpu_ns = cpu_ns;
+    return found;
+}
+
+std::set<pid_t> with_siblings(const std::vector<pid_t>& threads) {
+    std::set<pid_t> all;
+    for (const pid_t thread : threads) {
+        if (!is_in_proc(thread) || all.contains(thread)) continue;
+        std::error_code error;
+        for (std::filesystem::directory_iterator task(str_cat("/proc/", thread, "/task"), error), end;
+             !error && task != end; task.increment(error))
+            all.insert(static_cast<pid_t>(std::strtol(task->path().filename().c_str(), nullptr, 10)));
+    }
+    return all;
+}
+
 }  // namespace
 
 bool overrides_append(pid_t thread) {
@@ -136,34 +180,41 @@ std::optional<pb::KernelCall::Privileges> privileges_of(pid_t thread) {
     return std::nullopt;
 }
 
-// /proc/TID/stat has both values, but reading it waits for an execve(2), which may be waiting for this process.
 pb::ThreadState state_of(pid_t thread) {
     pb::ThreadState state;
     state.set_thread(static_cast<uint32_t>(thread));
     if (!is_in_proc(thread)) return state;
-    std::ifstream status(str_cat("/proc/", thread, "/status"));
-    char letter = 0;
-    for (std::string line; letter == 0 && std::getline(status, line);) {  // "State:\tR (running)"
-        if (line.starts_with("State:")) std::istringstream(line.substr(line.find(':') + 1)) >> letter;
-    }
-    uint64_t cpu_ns = 0;
-    std::ifstream times(str_cat("/proc/", thread, "/schedstat"));
-    static const bool kHasTimes = [] {  // A kernel can be built without them, or report zeros.
-        uint64_t own_ns = 0;
-        std::ifstream("/proc/self/schedstat") >> own_ns;
-        return own_ns != 0;
-    }();
-    if (letter == 0 || !kHasTimes ||
-        !(times >> cpu_ns)) {  // With hidepid, /proc does not show the threads of other users.
+    const Scheduling found = scheduling_of(thread);
+    if (found.state == 0 || !found.cpu_ns) {  // With hidepid, /proc does not show the threads of other users.
         if (kill(thread, 0) != 0 && errno == ESRCH) state.set_activity(pb::ThreadState::IDLE);
         return state;
     }
-    if (letter == 'D' && waits_for_file_lock(thread)) letter = 'S';
-    state.set_activity(letter == 'R'   ? pb::ThreadState::RUNNING
-                       : letter == 'D' ? pb::ThreadState::BLOCKED
-                                       : pb::ThreadState::IDLE);
-    state.set_user_cpu_ms(cpu_ns / 1'000'000);
+    const bool is_blocked = found.state == 'D' && !waits_for_file_lock(thread);
+    state.set_activity(found.state == 'R' ? pb::ThreadState::RUNNING
+                       : is_blocked       ? pb::ThreadState::BLOCKED
+                                          : pb::ThreadState::IDLE);
+    state.set_user_cpu_ms(*found.cpu_ns / 1'000'000);
     return state;
+}
+
+void await_preempted_threads(const std::vector<pid_t>& threads) {
+    std::map<pid_t, Scheduling> runnable;
+    for (const pid_t thread : with_siblings(threads)) {
+        if (const Scheduling found = scheduling_of(thread); found.state == 'R' && found.cpu_ns)
+            runnable.emplace(thread, found);
+    }
+    const auto has_moved_on = [](const auto& entry) {
+        const auto& [thread, before] = entry;
+        const Scheduling now = scheduling_of(thread);
+        return now.state != 'R' || now.sleeps != before.sleeps || !now.cpu_ns ||
+               *now.cpu_ns >= before.cpu_ns.value_or(0) + kProgressCpuNs;
+    };
+    const auto deadline = std::chrono::steady_clock::now() + kPreemptedWaitMax;
+    for (auto pause = kPreemptedPause; !runnable.empty() && std::chrono::steady_clock::now() < deadline;
+         pause = std::min(pause * 3 / 2, kPreemptedPauseMax)) {
+        std::this_thread::sleep_for(pause);
+        std::erase_if(runnable, has_moved_on);
+    }
 }
 
 bool has_no_shared_mapping(pid_t thread, ino_t inode) {

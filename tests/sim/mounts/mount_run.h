@@ -49,16 +49,17 @@ class MountRun {
     void paused_lock_holder();
     void paused_log_writer();
     void undisturbed_pause();
-    void resized_under_readers();  // This and the next twelve are in mount_run_others.cc.
+    void resized_under_readers();  // This and the next thirteen are in mount_run_others.cc.
     void appended_under_slow_reader();
     void extended_under_slow_reader();
     void grown_under_slow_reader();
     void busy_reader();  // It needs run_without_faults().
     void growing_under_visitors();
-    void grown_beside_appender();  // This and the next three need run_without_faults().
+    void grown_beside_appender();  // This and the next four need run_without_faults().
     void grown_beside_slow_appender();
     void grown_beside_overwriter();
     void grown_without_inode_lock();
+    void truncated_beside_overwriter();
     void growing_beside_writer();
     void moved_under_writer();
     void evicted_holder();

@@ -68,7 +68,8 @@ void MountRun::grow_under_slow_reader(unsigned flags,
     const File reader = must_open(*two_, path, 0);
     const File other = must_open(*two_, path, flags);
     pass_some_time();
-    two_->begin_slow_read(reader, 0, random_.below(random_.below(4) == 0 ? 1000 : 2 * kSecond));
+    const bool was_cached = random_.below(2) == 0;
+    two_->begin_slow_read(reader, 0, was_cached, random_.below(random_.below(4) == 0 ? 1000 : 2 * kSecond));
     grow(path, other);
     require(two_->end_slow_read().find('\0') == std::string::npos, "a slow reader got zeros that nobody wrote");
     two_->close(other);
@@ -182,6 +183,26 @@ void MountRun::grown_beside_overwriter() {
 void MountRun::grown_without_inode_lock() {
     two_->refuses_inode_lock = true;
     reader_finds_append(SimKernel::kWrite, 100);
+}
+
+// A local writer overtakes an open that has found the file truncated, and keeps writing until the open returns.
+void MountRun::truncated_beside_overwriter() {
+    SimRuntime& runtime = cluster_.runtime();
+    const std::string path = new_name();
+    put(*one_, path, std::string(100, 'x'));
+    const File writer = must_open(*two_, path, SimKernel::kWrite);
+    pb::Mutation mutation;
+    mutation.mutable_set_attributes()->mutable_at()->set_path(path);
+    mutation.mutable_set_attributes()->set_size(10);
+    mutate(std::move(mutation), "truncate");
+    const auto size = std::make_shared<std::optional<uint64_t>>();
+    two_->begin_reopen(writer, [size](uint64_t found) { *size = found; });
+    for (const uint64_t began_us = runtime.now_us(); !size->has_value(); runtime.run_for(100)) {
+        require(runtime.now_us() < began_us + 2 * kSecond, "a steady writer starved an open");
+        require_ok(two_->write(writer, 0, "y"), "write");
+    }
+    require_ok(two_->close(writer), "close");
+    require(*size == 10, "close-to-open: an open missed a truncation");
 }
 
 // Readers come and go while a program on their mount writes, and another client appends.

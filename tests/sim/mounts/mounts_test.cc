@@ -35,14 +35,16 @@ TEST(SimMounts, overlapping_readers_see_no_padding) {
     }
 }
 
-TEST(SimMounts, a_slow_reader_sees_no_padding_unless_the_bug_is_injected) {
+TEST(SimMounts, a_slow_reader_sees_no_padding_unless_a_bug_is_injected) {
     const uint64_t first = number_from_environment("SANDSTORE_MOUNT_FIRST_SEED", 1);
     for (const auto scenario : {&MountRun::appended_under_slow_reader, &MountRun::extended_under_slow_reader,
                                 &MountRun::grown_under_slow_reader}) {
         for (uint64_t seed = first; seed < first + number_from_environment("SANDSTORE_MOUNT_SEEDS", 20) / 5; ++seed)
             EXPECT_EQ(MountRun(seed).run(kScenariosPerSeed / 4, scenario), "") << "seed " << seed;
-        planted_fault = "size-grows-under-reader";
-        EXPECT_EQ(MountRun(1).run(kScenariosPerSeed, scenario), "a slow reader got zeros that nobody wrote");
+        for (const char* bug : {"size-grows-under-reader", "size-grows-under-cached-page"}) {
+            planted_fault = bug;
+            EXPECT_EQ(MountRun(1).run(kScenariosPerSeed, scenario), "a slow reader got zeros that nobody wrote") << bug;
+        }
         planted_fault.clear();
     }
 }
@@ -127,6 +129,14 @@ TEST(SimMounts, a_local_writer_hides_no_append_unless_a_bug_is_injected) {
     EXPECT_EQ(run_with_real_timeout(&MountRun::grown_beside_slow_appender), missed);
     planted_fault = "writer-starves-reply";
     EXPECT_EQ(run_with_real_timeout(&MountRun::grown_beside_overwriter), "a steady writer starved a reader");
+    planted_fault.clear();
+}
+
+TEST(SimMounts, a_local_writer_hides_no_truncation_unless_the_bug_is_injected) {
+    EXPECT_EQ(run_with_real_timeout(&MountRun::truncated_beside_overwriter), "");
+    planted_fault = "open-keeps-truncated-size";
+    EXPECT_EQ(run_with_real_timeout(&MountRun::truncated_beside_overwriter),
+              "close-to-open: an open missed a truncation");
     planted_fault.clear();
 }
 

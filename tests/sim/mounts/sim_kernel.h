@@ -64,10 +64,11 @@ class SimKernel final : public Port {
         uint64_t version = 0;
     };
 
-    // A read(2) whose thread has filled a page, and is preempted before it takes the size.
+    // A read(2) whose thread has a page, and is preempted before it takes the size.
     struct SlowRead {
         uint64_t inode = 0;
         uint64_t page = 0;
+        bool was_cached = false;            // Otherwise the thread has filled the page.
         std::string bytes;                  // Of its page, which gets the writes for as long as it is cached.
         std::optional<std::string> copied;  // What the program got.
     };
@@ -82,8 +83,10 @@ class SimKernel final : public Port {
     void end_slow_stat(const SlowStat& stat);
     // A read(2) at the end of the file asks for the attributes. `done` gets the kernel's size after that, or 0.
     void begin_read_at_end(const File& file, std::function<void(uint64_t size)> done);
+    // Opens the file once more without a lookup, and closes it. `done` gets the kernel's size in between.
+    void begin_reopen(const File& file, std::function<void(uint64_t size)> done);
     // The thread continues after `delay_us`. That is at once if the mount cannot see threads, and so cannot wait.
-    void begin_slow_read(const File& file, uint64_t page, uint64_t delay_us);
+    void begin_slow_read(const File& file, uint64_t page, bool was_cached, uint64_t delay_us);
     std::string end_slow_read();  // Waits for it, and returns its bytes.
 
     File open(const std::string& path, unsigned flags, uint32_t uid = 0, uint32_t mode = 0644);
@@ -188,6 +191,7 @@ class SimKernel final : public Port {
     Message call(pb::KernelCall request, Payload bytes = {});
     uint64_t now_us();  // By the machine's clock.
     void probe_threads(const Message& request);
+    void await_slow_read(std::function<void()> done);
     uint64_t until(const pb::KernelReply& reply);
     void set_entry(const Name& name, uint64_t inode);
     void drop_entry(const Name& name);

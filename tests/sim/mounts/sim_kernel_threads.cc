@@ -48,8 +48,29 @@ void SimKernel::begin_read_at_end(const File& file, std::function<void(uint64_t 
     });
 }
 
-void SimKernel::begin_slow_read(const File& file, uint64_t page, uint64_t delay_us) {
-    const uint32_t thread = next_thread_++;
+void SimKernel::begin_reopen(const File& file, std::function<void(uint64_t size)> done) {
+    pb::KernelCall request;
+    request.mutable_open()->set_inode(file.inode);
+    request.mutable_open()->set_read(true);
+    begin(std::move(request), {}, [this, inode = file.inode, done = std::move(done)](const Message& reply) {
+        if (reply->kernel_reply().status().code() != pb::STATUS_OK) return done(UINT64_MAX);
+        pb::KernelCall closing;
+        closing.mutable_close()->set_handle(reply->kernel_reply().handle());
+        begin(std::move(closing), {},
+              [done, size = inodes_.at(inode).attributes.size()](const Message&) { done(size); });
+    });
+}
+
+// A thread that has filled its page may be blocked, and the step does not wait for such threads.
+void SimKernel::await_slow_read(std::function<void()> done) {
+    if (!slow_read_.was_cached || slow_read_.copied) return done();
+    cluster_.runtime().schedule(
+        5000, [this, done = std::move(done)] { await_slow_read(done); }, id_);
+}
+
+void SimKernel::begin_slow_read(const File& file, uint64_t page, bool was_cached, uint64_t delay_us) {
+    const uint32_t filler = next_thread_++;
+    const uint32_t thread = was_cached ? next_thread_++ : filler;
     const auto copy = [this, thread] {
         const uint64_t size = inodes_.at(slow_read_.inode).attributes.size();
         slow_read_.copied = slow_read_.bytes.substr(0, size - std::min(size, slow_read_.page * kPageBytes));
@@ -57,12 +78,13 @@ void SimKernel::begin_slow_read(const File& file, uint64_t page, uint64_t delay_
     };
     const auto fill = [&](const Done& done) {
         const auto filled = [&, done](const Message& reply) {
-            slow_read_ = {.inode = file.inode, .page = page, .bytes = inodes_.at(file.inode).pages[page]};
+            const std::string& bytes = inodes_.at(file.inode).pages[page];
+            slow_read_ = {.inode = file.inode, .page = page, .was_cached = was_cached, .bytes = bytes};
             storing_.insert(thread);
             shows_threads_ ? cluster_.runtime().schedule(delay_us, copy, id_) : copy();
             done(reply);
         };
-        begin_fill(file, page, filled, thread);
+        begin_fill(file, page, filled, filler);
     };
     if (wait_for(fill).status().code() != pb::STATUS_OK) throw MountViolation("a read has failed");
 }

@@ -1,0 +1,127 @@
+"""Races between readers, writers and a change of size, on the real kernel (actors/mount/kernel_sizes.h).
+
+The cases with preempted readers need a kernel that preempts system calls: `make test-long PART=preemption`."""
+import os
+import random
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+# isort: split
+from harness import long_running, main
+from mount_guarantees_test import ROUNDS, get, put
+from mount_test import FORK, MountTest
+
+LINE = b"y" * 19 + b"\n"
+
+
+class Races(MountTest):
+    def setUp(self):
+        self.nodes = self.cluster(size=1).start()
+        self.nodes.await_ready()
+        self.here, self.there = (f"{self.mount(self.nodes, name, '--timeout=60s')}/log" for name in ("here", "there"))
+
+    def opened(self, path, flags):
+        descriptor = os.open(path, flags)
+        self.addCleanup(os.close, descriptor)
+        return descriptor
+
+    def grow_under_preempted_readers(self, grow):
+        """Readers keep reading the cached last page, and lose their CPU at a random instruction while `grow` runs."""
+        put(self.there, LINE)
+        done, zeros, reads = FORK.RawValue("b"), FORK.RawValue("i"), FORK.RawValue("q")
+        cpu = min(os.sched_getaffinity(0))
+        wanted, taken = FORK.Semaphore(0), FORK.Semaphore(0)
+
+        def keep_reading():
+            os.sched_setaffinity(0, {cpu})
+            file = os.open(self.here, os.O_RDONLY)
+            while not done.value:
+                end = os.fstat(file).st_size - 1
+                if any(0 in os.pread(file, 200, end) for _ in range(200)):
+                    zeros.value += 1
+                reads.value += 1
+
+        def preempt():
+            os.sched_setaffinity(0, {cpu})
+            os.sched_setscheduler(0, os.SCHED_FIFO, os.sched_param(1))
+            while wanted.acquire() and not done.value:
+                taken.release()
+                end = time.monotonic() + 0.1
+                while time.monotonic() < end:
+                    pass
+
+        children = [FORK.Process(target=target) for target in [preempt] + [keep_reading] * 8]
+        for child in children:
+            child.start()
+        try:
+            for _ in range(4 * ROUNDS):
+                time.sleep(0.2)
+                wanted.release()
+                self.assertTrue(taken.acquire(timeout=60))
+                grow()
+        finally:
+            done.value = True
+            wanted.release()
+            for child in children:
+                child.join()
+        self.assertEqual([child.exitcode for child in children], [0] * len(children))
+        self.assertGreater(reads.value, 0)
+        self.assertEqual(zeros.value, 0)
+
+    def append_twice(self):
+        log = os.open(self.here, os.O_WRONLY | os.O_APPEND)
+        os.write(log, LINE)
+        os.write(log, LINE)
+        os.close(log)
+
+    def append_there(self):
+        with open(self.there, "ab") as log:
+            log.write(LINE)
+
+    @long_running
+    def test_preempted_readers_get_no_zeros_from_local_appends(self):
+        self.grow_under_preempted_readers(self.append_twice)
+
+    @long_running
+    def test_preempted_readers_get_no_zeros_from_another_clients_appends(self):
+        self.grow_under_preempted_readers(lambda: (self.append_there(), os.stat(self.here)))
+
+    @long_running
+    def test_preempted_readers_get_no_zeros_from_a_write_after_an_invalidation(self):
+        def rewrite_and_extend():
+            with open(self.there, "r+b") as file:
+                file.write(b"x")
+            with open(self.here, "r+b", 0) as file:
+                file.seek(0, os.SEEK_END)
+                file.write(LINE)
+
+        self.grow_under_preempted_readers(rewrite_and_extend)
+
+    def test_an_open_beside_overwriters_follows_truncations(self):
+        put(self.there, b"x" * 1500)
+        done = threading.Event()
+
+        def overwrite(file):
+            while not done.wait(random.random() / 1000):
+                os.pwrite(file, b"y" * 100, random.randrange(1400))
+
+        files = [self.opened(self.here, os.O_WRONLY) for _ in range(2)]
+        with ThreadPoolExecutor(len(files)) as pool:
+            writers = [pool.submit(overwrite, file) for file in files]
+            try:
+                for _ in range(10 * ROUNDS):
+                    with open(self.there, "ab") as log:
+                        log.write(b"x" * random.choice((100, 3000, 9000)) + b"old")
+                    self.assertEqual(get(self.here)[-3:], b"old")
+                    os.truncate(self.there, 1500)
+                    with open(self.here, "rb", 0) as file:
+                        self.assertEqual((os.fstat(file.fileno()).st_size, len(file.read())), (1500, 1500))
+            finally:
+                done.set()
+            for writer in writers:
+                writer.result()
+
+
+if __name__ == "__main__":
+    main()
