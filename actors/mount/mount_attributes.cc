@@ -399,6 +399,7 @@ bool MountAttributes::foretell(const Call& call, uint64_t inode, const EntryName
     if (name != nullptr || mount_.sizes.must_hold(reply.attributes())) {
         mount_.lookups.answer_attributes(call, attributes, name, context);
     } else {
+        mount_.kernel.add_attributes(reply.attributes(), !mount_.kernel.has_stale_attributes(inode));
         mount_.sizes.note_attributes(reply.attributes());
         mount_.calls.answer(call, std::move(reply), context);
     }

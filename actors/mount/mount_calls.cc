@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <memory>
 
+#include "actors/fs/limits.h"
 #include "actors/mount/mount.h"
 #include "actors/mount/set_group_id.h"
 #include "runtime/check.h"
@@ -80,11 +81,10 @@ void MountCalls::on_kernel_call(Message message, Context& context) {
 }
 
 void MountCalls::dispatch(const Call& call, Message message, Context& context) {
-    std::optional<pb::Mutation> first = clear_set_group_id(message->mutable_kernel_call(), mount_.kernel);
-    if (!first) return serve(call, std::move(message), context);
-    const uint64_t inode = inode_changed_by(*first);
-    const auto cleared = [this, call, inode, held = std::make_shared<Message>(std::move(message))](const Message& reply,
-                                                                                                   Context& turn) {
+    const uint64_t inode = clear_set_group_id(message->mutable_kernel_call(), mount_.kernel);
+    if (inode == 0) return serve(call, std::move(message), context);
+    const auto held = std::make_shared<Message>(std::move(message));
+    const auto cleared = [this, call, inode, held](const Message& reply, Context& turn) {
         // The key of a user who does not own the file may change its content, but not its mode.
         const pb::Status status = status_of_answer(reply);
         if (status.code() != pb::STATUS_OK && status.code() != pb::STATUS_EPERM) return answer(call, status, turn);
@@ -92,8 +92,19 @@ void MountCalls::dispatch(const Call& call, Message message, Context& context) {
         mount_.kernel_attributes.send(turn);
         serve(call, std::move(*held), turn);
     };
-    const auto stored = [this, call, mutation = std::move(*first), cleared](Context& turn) {
-        mount_.attributes.send_change(call, mutation, cleared, turn);
+    // The change sets the whole mode, so a cached one could undo another client's chmod.
+    const auto found = [this, call, inode, held, cleared](const Call&, const Message& reply, Context& turn) {
+        const pb::Status status = status_of_answer(reply);
+        if (status.code() != pb::STATUS_OK || has_ended(call)) return answer(call, status, turn);
+        const pb::Attributes& file = reply->query_result().attributes();
+        if (!loses_set_group_id((*held)->kernel_call(), file)) return serve(call, std::move(*held), turn);
+        pb::Mutation mutation;
+        *mutation.mutable_set_attributes()->mutable_at() = at_inode(inode);
+        mutation.mutable_set_attributes()->set_mode(file.mode() & ~kSetGroupBit);
+        mount_.attributes.send_change(call, std::move(mutation), cleared, turn);
+    };
+    const auto stored = [this, call, inode, found](Context& turn) {
+        mount_.lookups.stat(call, at_inode(inode), found, turn);
     };
     mount_.writes.after_stored(inode, call, stored, context);
 }

@@ -6,15 +6,17 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
 
 #include "actors/mount/kernel_cache.h"
 #include "messages/mount.pb.h"
 
 namespace sandstore {
 
-// Returns the change that has to precede the call, if there is one. If the call sets the mode itself, it clears the
-// bit there instead. A call without `privileges` keeps the bit.
-std::optional<pb::Mutation> clear_set_group_id(pb::KernelCall* call, const KernelCache& kernel);
+// Whether the call has to clear the bit of a file with these attributes. A call without `privileges` keeps the bit.
+bool loses_set_group_id(const pb::KernelCall& call, const pb::Attributes& file);
+
+// Returns the inode if, by the kernel's attributes, a change of its mode has to precede the call, and otherwise 0. If
+// the call sets the mode itself, this clears the bit there instead.
+uint64_t clear_set_group_id(pb::KernelCall* call, const KernelCache& kernel);
 
 }  // namespace sandstore

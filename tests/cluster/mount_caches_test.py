@@ -143,6 +143,17 @@ class Rules(OneNode):
                 run_as_ada(groups, change, path)
                 self.assertEqual(bool(path.stat().st_mode & stat.S_ISGID), bool(groups), path.name)
 
+    def test_setgid_is_cleared_from_the_latest_mode(self) -> None:
+        # The mount defers the chmod of a new file until it stores the file.
+        for created, changed, expected in (0o2755, 0o1777, 0o1777), (0o644, 0o2766, 0o766), (0o2644, 0o2666, 0o666):
+            for number, change in enumerate((os.ftruncate, lambda file, size: os.posix_fallocate(file, 0, size))):
+                self.addCleanup(os.close, file := os.open(self.point / f"{created}-{number}", os.O_RDWR | os.O_CREAT,
+                                                          created))
+                os.fchmod(file, changed)
+                subprocess.run(["true"], check=True, preexec_fn=lambda file=file, change=change: (
+                    os.setgroups([]), os.setgid(ADA), os.setuid(ADA), change(file, 100)) and None)
+                self.assertEqual(oct(stat.S_IMODE(os.fstat(file).st_mode)), oct(expected))
+
     def test_a_removed_directory_stays_usable(self) -> None:
         for remove in os.rmdir, lambda _: self.nodes.sandstore("fs", "rm", "-r", "/gone"):
             (self.point / "gone").mkdir()
