@@ -9,6 +9,7 @@ services:
     image: ${SANDSTORE_IMAGE:-sandstore:local}
     user: "0:0"
     command: ["mount", "node-1:8080,node-2:8080,node-3:8080", "/mnt/sandstore", "-f", "-o", "allow_other"]
+    pid: host  # The mount has to see the programs that use it (docs/guides/mount.md#containers).
     devices: ["/dev/fuse"]
     cap_add: ["SYS_ADMIN"]
     security_opt: ["apparmor:unconfined"]

@@ -9,6 +9,8 @@ metadata:
 spec:
   automountServiceAccountToken: false
   enableServiceLinks: false
+  # The mount has to see the programs that use it (docs/guides/mount.md#containers).
+  shareProcessNamespace: true
   # The sidecar stops last, and may need two minutes to flush what was written.
   terminationGracePeriodSeconds: 150
   initContainers:
