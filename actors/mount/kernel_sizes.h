@@ -31,7 +31,8 @@
 //
 // 8. A write or a refresh raises the size above the end of a short reply only when that reply's thread has moved on.
 //    A reader that finds the page in the cache makes no call. So if the page may have been dropped, the size also waits
-//    until each thread of the reading processes has slept or run (InodeStep.AWAIT_READERS).
+//    until each thread that has opened the file or asked for a page has slept or run (InodeStep.AWAIT_READERS). The
+//    other threads of their processes are left out, because there can be hundreds, and some may get no CPU time.
 //
 // The kernel ignores a reply that overlaps a write, and the caller then reads up to the kernel's size. The write may go
 // by an outdated size, and raises it only when its thread runs again. So:

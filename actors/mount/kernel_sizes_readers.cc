@@ -104,12 +104,11 @@ void KernelSizes::after_stale_padding(uint64_t inode, const Next& next, Context&
     await_readers(inode, settle, context);
 }
 
-// The threads that have called for pages stand for the processes that have inherited a descriptor.
 void KernelSizes::await_readers(uint64_t inode, const Next& next, Context& context) {
     const File* file = mount_.files.find_file(inode);
     if (file == nullptr || planted("size-grows-under-cached-page")) return next(context);
-    std::set<uint32_t> threads(file->recent_readers.begin(), file->recent_readers.end());
-    threads.insert(file->last_reader);
+    std::set<uint32_t> threads;
+    for (const auto& [handle, thread] : file->recent_readers) threads.insert(thread);
     for (const auto& [handle, thread] : file->openers) {
         if (threads.size() >= kAwaitedReadersMax) break;
         if (mount_.files.handles().at(handle).reads) threads.insert(thread);

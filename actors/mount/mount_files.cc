@@ -86,6 +86,7 @@ void MountFiles::drop_handle(uint64_t handle, Context& context) {
     mount_.registration.note_closed(inode, context);
     handles_.erase(handle);
     file.openers.erase(handle);
+    std::erase_if(file.recent_readers, [handle](const auto& reader) { return reader.first == handle; });
     if (--file.handles > 0) return;
     SANDSTORE_CHECK(file.is_clean() && file.writers == 0, "inode ", inode, " is closed with bytes that are not stored");
     mount_.writes.keep_error(inode, file.error);

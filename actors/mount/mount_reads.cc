@@ -16,7 +16,7 @@ void MountReads::read(const Call& call, const pb::ReadFile& request, Context& co
     if (mount_.locks.has_lost_lock(inode, request.handle()))
         return mount_.calls.answer(call, lost_lock_status(), context);
     File* file = mount_.files.find_file(inode);
-    file->note_reader(call.thread);
+    file->note_reader(request.handle(), call.thread);
     file->may_cache_end = true;
     if (file->notes_read) note_read(inode, context);
     const File::Read read{call, request.offset(), request.length(), request.fills_cache()};

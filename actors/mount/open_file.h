@@ -8,6 +8,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "actors/mount/last_page.h"
@@ -96,11 +97,11 @@ struct OpenFile {
         attributes->set_stored_bytes(std::min(attributes->size(), attributes->stored_bytes() + written_end));
     }
 
-    void note_reader(uint32_t thread) {
-        constexpr size_t kRecentReadersMax = 64;
+    void note_reader(uint64_t handle, uint32_t thread) {
+        constexpr size_t kRecentReadersMax = 256;
         last_reader = thread;
-        std::erase(recent_readers, thread);
-        recent_readers.push_back(thread);
+        std::erase(recent_readers, std::pair(handle, thread));
+        recent_readers.emplace_back(handle, thread);
         if (recent_readers.size() > kRecentReadersMax) recent_readers.erase(recent_readers.begin());
     }
 
@@ -112,9 +113,10 @@ struct OpenFile {
     bool has_reader = false;               // Some open for reading has succeeded.
     bool has_appender = false;             // Likewise for appending.
     uint32_t last_reader = 0;              // A thread.
-    std::vector<uint32_t> recent_readers;  // Threads that have sent a read, the latest last.
     std::map<uint64_t, uint32_t> openers;  // Threads, by handle.
-    bool notes_read = false;               // The next read updates the access time.
+    // The open handles and their threads that have sent a read, the latest last.
+    std::vector<std::pair<uint64_t, uint32_t>> recent_readers;
+    bool notes_read = false;  // The next read updates the access time.
 
     WriteBuffer written;
     std::deque<WriteBuffer::Piece> ready;   // Taken from it, to be stored next.

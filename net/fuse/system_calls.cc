@@ -14,7 +14,6 @@
 #include <filesystem>
 #include <fstream>
 #include <map>
-#include <set>
 #include <sstream>
 #include <string>
 #include <string_view>
@@ -129,18 +128,6 @@ Scheduling scheduling_of(pid_t thread) {
     return found;
 }
 
-std::set<pid_t> with_siblings(const std::vector<pid_t>& threads) {
-    std::set<pid_t> all;
-    for (const pid_t thread : threads) {
-        if (!is_in_proc(thread) || all.contains(thread)) continue;
-        std::error_code error;
-        for (std::filesystem::directory_iterator task(str_cat("/proc/", thread, "/task"), error), end;
-             !error && task != end; task.increment(error))
-            all.insert(static_cast<pid_t>(std::strtol(task->path().filename().c_str(), nullptr, 10)));
-    }
-    return all;
-}
-
 }  // namespace
 
 bool overrides_append(pid_t thread) {
@@ -199,7 +186,8 @@ pb::ThreadState state_of(pid_t thread) {
 
 void await_preempted_threads(const std::vector<pid_t>& threads) {
     std::map<pid_t, Scheduling> runnable;
-    for (const pid_t thread : with_siblings(threads)) {
+    for (const pid_t thread : threads) {
+        if (!is_in_proc(thread)) continue;
         if (const Scheduling found = scheduling_of(thread); found.state == 'R' && found.cpu_ns)
             runnable.emplace(thread, found);
     }

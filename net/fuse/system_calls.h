@@ -29,9 +29,8 @@ pb::ThreadState state_of(pid_t thread);
 // can wait for a request of that process, so the loop must not call it.
 bool has_no_shared_mapping(pid_t thread, ino_t inode);
 
-// Returns when each thread in the processes of these threads has been seen to sleep or to use CPU time, and so has left
-// any short stretch of code that it was in. Threads that /proc does not show are ignored. It gives up after 5 seconds,
-// and the loop must not call it.
+// Returns when each thread has been seen to sleep or to use CPU time, and so has left any short stretch of code that it
+// was in. Threads that /proc does not show are ignored. It gives up after 5 seconds, and the loop must not call it.
 void await_preempted_threads(const std::vector<pid_t>& threads);
 
 }  // namespace sandstore
