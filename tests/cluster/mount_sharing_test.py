@@ -139,8 +139,9 @@ class Sharing(MountTest):
                             log.write(b"one more line\n")
                         content += b"one more line\n"
                     if number % 5 == 4:
-                        (os.link if number % 2 else os.rename)(path, f"{self.one}/{name}{number % 10}")
-                        name += str(number % 10)
+                        new_name = f"{name.partition('-')[0]}-{number}"
+                        (os.link if number % 2 else os.rename)(path, f"{self.one}/{new_name}")
+                        name = new_name
                     done.wait(random.random() / 100)
                     if number % 3 == 0:
                         self.assertEqual(get(f"{mount}/{name}"), content)
@@ -212,7 +213,8 @@ class Sharing(MountTest):
                     writer.result()
             stored = get(f"{self.two}/{size}")
             self.assertEqual(len(stored), 20 * ROUNDS * size)
-            same = len(os.path.commonprefix([seen, stored]))
+            pairs = enumerate(zip(seen, stored, strict=False))
+            same = next((at for at, (one, other) in pairs if one != other), min(len(seen), len(stored)))
             self.assertTrue(0 < same == len(seen), (size, same, seen[same:same + 60], stored[same:same + 60]))
 
     def test_a_log_is_truncated_by_another_client(self):
