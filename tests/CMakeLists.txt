@@ -513,9 +513,9 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
     foreach(name addresses backup btrfs chaos coding commands config copies demo differential discovery disks doctor
             durability events files full_disk fuzz joining kv limits lock metrics mount operator_race page readme
             reclaim recover recover_tables redundancy rolling scaling scale_down scrub smoke mount_guarantees preserve
-            newcomer client_failover procedures mount_caches mount_daily mount_leases successors many_nodes
-            timing mount_databases mount_delegation mount_sharing top transfer volumes invalid_utf8 held_faults
-            ${tls_tests})
+            newcomer client_failover procedures mount_caches mount_daily mount_leases mount_races successors
+            many_nodes timing mount_databases mount_delegation mount_sharing top transfer volumes invalid_utf8
+            held_faults ${tls_tests})
         sandstore_process_test(cluster_${name} cluster/${name}_test.py)
     endforeach()
 endif()
