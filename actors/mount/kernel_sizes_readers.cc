@@ -51,8 +51,10 @@ void KernelSizes::send_padded(uint64_t inode, const File::Read& read, Payload by
 void KernelSizes::after_readers(uint64_t inode, uint64_t size, const Next& next, Context& context, uint64_t waited_us) {
     pb::ForgetCached request;
     std::map<uint32_t, uint64_t> calls;
+    const File* file = mount_.files.find_file(inode);
     for (const auto& [thread, read] : padded_reads_) {
-        if (read.inode != inode || read.end >= size) continue;
+        // A descriptor is released only when its reads have ended.
+        if (read.inode != inode || read.end >= size || file == nullptr || !file->is_read_by(thread)) continue;
         request.add_probed_threads(thread);
         calls[thread] = read.call;
     }

@@ -97,6 +97,9 @@ struct OpenFile {
         attributes->set_stored_bytes(std::min(attributes->size(), attributes->stored_bytes() + written_end));
     }
 
+    bool is_read_by(uint32_t thread) const {
+        return std::ranges::any_of(recent_readers, [thread](const auto& reader) { return reader.second == thread; });
+    }
     void note_reader(uint64_t handle, uint32_t thread) {
         constexpr size_t kRecentReadersMax = 256;
         last_reader = thread;
