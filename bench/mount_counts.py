@@ -111,7 +111,7 @@ def measure(title: str, system: System, _round: int) -> list[Cost]:
 
 
 @contextlib.contextmanager
-def sandstore_mount(servers: str, path: Path, program: Sequence[str]) -> Iterator[Mount]:
+def sandstore_mount(servers: str, path: Path, program: Sequence[str], *options: str) -> Iterator[Mount]:
     processes: list[subprocess.Popen[bytes]] = []
 
     def unmount() -> None:
@@ -122,7 +122,7 @@ def sandstore_mount(servers: str, path: Path, program: Sequence[str]) -> Iterato
 
     def remount() -> None:
         unmount()
-        processes.append(harness.spawn([*program, "mount", "-f", servers, path], stdout=subprocess.DEVNULL))
+        processes.append(harness.spawn([*program, "mount", "-f", servers, path, *options], stdout=subprocess.DEVNULL))
         harness.wait_until("it is mounted", path.is_mount)
 
     path.mkdir(exist_ok=True)
