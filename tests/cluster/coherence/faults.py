@@ -11,8 +11,12 @@ KINDS = ("pause a mount", "pause a mount", "take over a mount", "take over a mou
 PAUSES_S = 0.3, 0.9, 1.2, 2.5, 4
 
 
+def is_on_probation(node):
+    return b"is on probation" in node.get("/readyz")[1]
+
+
 class Fault:
-    """Chosen while the cluster is healthy. `strike` returns when it is healthy again."""
+    """Chosen while all nodes serve. `strike` returns when they do so again."""
 
     def __init__(self, site, random):
         self.site, self.kind = site, random.choice(KINDS)
@@ -42,7 +46,8 @@ class Fault:
             self._pause({"pause a mount": [self.site.mounts[self.mount]],
                          "pause the cluster": self.site.cluster.nodes}.get(self.kind, [self.node]))
         for node in self.site.cluster.nodes:
-            wait_until(f"{node.node_id} is ready", node.ready)
+            # A node that was paused twice is not ready during its probation, for up to minutes, but still serves.
+            wait_until(f"{node.node_id} serves", lambda node=node: node.ready() or is_on_probation(node))
 
     def _pause(self, victims):
         for victim in victims:
