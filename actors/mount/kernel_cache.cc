@@ -43,7 +43,10 @@ void KernelCache::add_lookup(const EntryName& name, uint64_t inode) {
     ++node.lookups;
     if (name.first == 0 || inode_at(name) == inode) return;  // A file handle has no name.
     // A directory has one entry, which the kernel moves.
-    if (node.type == pb::FILE_TYPE_DIRECTORY && !node.entries.empty()) remove_entry(node.entries.front()->first);
+    if (node.type == pb::FILE_TYPE_DIRECTORY) {
+        if (!node.entries.empty()) remove_entry(node.entries.front()->first);
+        if (node.last_name.first != 0 && node.last_name.first != name.first) former_names_[inode] = node.last_name;
+    }
     link(name, inode);
 }
 
@@ -87,6 +90,7 @@ void KernelCache::erase_if_unused(uint64_t inode) {
     const Node& node = nodes_.at(inode);
     if (node.lookups > 0 || node.is_open) return;
     for (const Entries::iterator& entry : node.entries) entries_.erase(entry);
+    former_names_.erase(inode);
     nodes_.erase(inode);
 }
 
@@ -147,6 +151,11 @@ const EntryName& KernelCache::last_name_of(uint64_t inode) const {
     static const EntryName kNameless;
     const auto found = nodes_.find(inode);
     return found == nodes_.end() ? kNameless : found->second.last_name;
+}
+
+std::optional<EntryName> KernelCache::take_former_name(uint64_t directory) {
+    auto found = former_names_.extract(directory);
+    return found ? std::optional(std::move(found.mapped())) : std::nullopt;
 }
 
 bool KernelCache::has_permissions_of(const pb::Attributes& attributes) const {
@@ -264,10 +273,6 @@ void KernelCache::invalidate_everything() {
     everything_ = queued_;
 }
 
-void KernelCache::look_up(std::string path) {
-    enqueue(Invalidation::Kind::kLookUp, {0, std::move(path)});
-}
-
 void KernelCache::drop_entry(const EntryName& name) {
     if (!entries_.contains(name)) enqueue(Invalidation::Kind::kDrop, name);
 }
@@ -297,9 +302,6 @@ std::optional<pb::ForgetCached> KernelCache::take_batch() {
                 fill_change(next.name, batch.add_changes());
                 if (const auto node = nodes_.find(next.name.first); next.name.second.empty() && node != nodes_.end())
                     batch.mutable_changes()->rbegin()->set_kept_bytes(node->second.kept_bytes);
-                break;
-            case Invalidation::Kind::kLookUp:
-                batch.add_look_up(next.name.second);
                 break;
             case Invalidation::Kind::kEverything:
                 if (!add_all_from(&next, &batch)) return batch;

@@ -64,6 +64,8 @@ class KernelCache {
     std::string path_of(uint64_t inode) const;       // From the root, by cached entries. Empty if there is none.
     // The name under which the kernel last found the inode, even if that entry was invalidated since. May be empty.
     const EntryName& last_name_of(uint64_t inode) const;
+    // If the kernel was given the directory below another parent since the last call, returns its name before that.
+    std::optional<EntryName> take_former_name(uint64_t directory);
     bool has_permissions_of(const pb::Attributes& attributes) const;  // It was last given this mode and owner.
     // The type, mode and owner that the kernel was last given. Nothing if the inode is not known.
     std::optional<pb::Attributes> last_attributes(uint64_t inode) const;
@@ -85,11 +87,10 @@ class KernelCache {
     bool has_postponed() const { return !postponed_.empty(); }
     bool is_postponed(uint64_t inode) const { return postponed_.contains(inode); }
     // Returns the inode if the entry was that of a directory, else 0. Such an entry stays in the kernel: the caller
-    // finds out where the directory is now, and calls look_up() or drop_entry().
+    // finds out where the directory is now, and has the kernel look it up there, or calls drop_entry().
     uint64_t invalidate_entry(const EntryName& name);
     bool invalidate_entries_of(uint64_t inode);  // Returns false if it has none.
     void invalidate_everything();
-    void look_up(std::string path);
     void drop_entry(const EntryName& name);
 
     // Returns the next batch for the kernel; nothing if the queue is empty or a batch is not acknowledged yet.
@@ -128,9 +129,9 @@ class KernelCache {
         bool is_plain = false;   // It has no extended attributes.
     };
     struct Invalidation {
-        enum class Kind : uint8_t { kDrop, kLookUp, kEverything };
+        enum class Kind : uint8_t { kDrop, kEverything };
         Kind kind = Kind::kDrop;
-        EntryName name;  // Without a name: the inode. Of kLookUp: the path. Of kEverything: the next inode to visit.
+        EntryName name;  // Without a name: the inode. Of kEverything: the next inode to visit.
     };
 
     void add_root(uint64_t inode);
@@ -143,6 +144,7 @@ class KernelCache {
     pb::KernelTraits traits_;
     std::map<uint64_t, Node> nodes_;
     Entries entries_;
+    std::map<uint64_t, EntryName> former_names_;  // Of some of nodes_; see take_former_name().
     std::deque<Invalidation> queue_;
     std::set<uint64_t> postponed_;
     // The numbers of the last invalidation in each stage. completed_ <= sent_ <= queued_ = sent_ + queue_.size().

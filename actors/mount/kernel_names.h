@@ -106,6 +106,7 @@ class KernelNames : public MountPart {
     bool has_unconfirmed_names(uint64_t directory) const;
     bool has_revoked_names(uint64_t directory) const;
     std::vector<uint64_t> late_names_without_lease(uint64_t directory, const Context& context);  // Their inodes.
+    bool holds_moved_entry(const Call& call, const EntryName& name, uint64_t inode, Context& context);
     void hold(HeldCall held, Context& context);
     void expire_revoked(uint64_t directory, Context& context);
     void serve_held(Context& context);

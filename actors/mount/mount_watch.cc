@@ -184,7 +184,11 @@ void MountWatch::follow_moved_directory(const std::optional<std::string>& root_p
         const std::string& path = reply->query_result().value();
         const bool is_located = root_path && !path.empty();
         if (is_located && path.starts_with(*root_path + '/')) {
-            mount_.kernel.look_up(path.substr(root_path->size()));
+            pb::ForgetCached request;
+            request.add_look_up(path.substr(root_path->size()));
+            ++look_ups_;
+            mount_.requests.ask_kernel(
+                std::move(request), [this](const Message&, Context&) { --look_ups_; }, turn, kNoTimeoutUs);
         } else if (is_located || code == pb::STATUS_ESTALE || code == pb::STATUS_ENOENT) {
             mount_.kernel.drop_entry(moved_.front().second);
         }
@@ -198,7 +202,8 @@ void MountWatch::follow_moved_directory(const std::optional<std::string>& root_p
 // --- Handover --------------------------------------------------------------------------------------------------------
 
 bool MountWatch::is_idle() const {
-    return moved_.empty() && !mount_.kernel.has_postponed() && mount_.kernel.completed() == mount_.kernel.queued();
+    return moved_.empty() && look_ups_ == 0 && !mount_.kernel.has_postponed() &&
+           mount_.kernel.completed() == mount_.kernel.queued();
 }
 
 void MountWatch::save(SavedState* state) const {

@@ -47,7 +47,8 @@ class MountWatch : public MountPart {
 
     std::deque<std::pair<uint64_t, Next>> after_invalidated_;  // With the number of the invalidation.
     std::deque<std::pair<uint64_t, EntryName>> moved_;         // Directories and their former entries.
-    uint64_t seen_index_ = 0;                                  // What others changed is known up to here.
+    uint64_t look_ups_ = 0;    // Requests in flight that make the kernel find a moved directory.
+    uint64_t seen_index_ = 0;  // What others changed is known up to here.
     uint32_t feature_level_ = 0;
     bool is_asking_ = false;
 };

@@ -22,6 +22,10 @@ namespace sandstore {
 
 namespace {
 
+// The kernel fails with ESTALE if it cannot take the locks for moving the entry at once.
+constexpr int kMoveAttemptsMax = 200;
+constexpr useconds_t kMovePauseUs = 1000;
+
 // As fuse_lowlevel_notify_expire_entry(), whose signature differs between the releases of libfuse.
 void expire_entry(fuse_session* session, fuse_ino_t directory, const std::string& name) {
     constexpr uint32_t kExpireOnly = 1;  // FUSE_EXPIRE_ONLY, which older headers lack.
@@ -128,7 +132,11 @@ void Invalidator::look_up(const pb::ForgetCached& request) const {
     if (child == 0) {
         ::close(fuse_session_fd(session_));
         struct stat ignored {};
-        for (const std::string& path : paths) lstat(path.c_str(), &ignored);
+        for (const std::string& path : paths) {
+            for (int attempt = 0; attempt < kMoveAttemptsMax && lstat(path.c_str(), &ignored) != 0 && errno == ESTALE;
+                 ++attempt)
+                usleep(kMovePauseUs);
+        }
         _exit(0);
     }
     while (child > 0 && waitpid(child, nullptr, 0) < 0 && errno == EINTR) {

@@ -84,6 +84,7 @@ KernelDoor::KernelDoor(event_base* base, Dispatcher& dispatcher, Options options
     fcntl(descriptor, F_SETFL, fcntl(descriptor, F_GETFL) | O_NONBLOCK);
     readable_.reset(event_new(base, descriptor, EV_READ | EV_PERSIST, on_readable, this));
     invalidator_ = std::make_unique<Invalidator>(base, session_, options_.directory, options_.root_inode);
+    finder_ = std::make_unique<Invalidator>(base, session_, options_.directory, options_.root_inode);
     steps_ = std::make_unique<InodeSteps>(base, session_, options_.directory);
     inherited ? inherit(std::move(*inherited)) : resume();
 }
@@ -91,6 +92,7 @@ KernelDoor::KernelDoor(event_base* base, Dispatcher& dispatcher, Options options
 KernelDoor::~KernelDoor() {
     readable_.reset();
     invalidator_.reset();
+    finder_.reset();
     disconnect();
     steps_.reset();
     fuse_session_destroy(session_);
@@ -265,7 +267,8 @@ void KernelDoor::handle(Message message) {
             dispatcher_.reply(asker, LocalAddress{pb::PORT_KERNEL}, message_of(std::move(reply)));
         });
     }
-    invalidator_->run(std::move(*message->mutable_forget_cached()), [this, asker = reply_to(message)] {
+    Invalidator& worker = message->forget_cached().look_up().empty() ? *invalidator_ : *finder_;
+    worker.run(std::move(*message->mutable_forget_cached()), [this, asker = reply_to(message)] {
         dispatcher_.reply(asker, LocalAddress{pb::PORT_KERNEL}, message_of(pb::StatusReply()));
     });
 }
@@ -297,18 +300,20 @@ void KernelDoor::unmount() {
     ask(std::move(call), {}, [this](const Message& reply) { detach(reply->has_kernel_reply()); });
 }
 
-// The loop answers calls until the steps and the invalidator are idle, because they may be waiting for one.
+// The loop answers calls until the steps and the invalidators are idle, because they may be waiting for one.
 void KernelDoor::detach(bool has_all_pages) {
     if (std::exchange(is_detaching_, true)) return;
     has_dropped_pages_ = !has_all_pages;
     invalidator_->skip_all();
+    finder_->skip_all();
     const auto unmount = [this] {
         pause();
         fuse_session_exit(session_);
         disconnect();
         options_.on_unmounted();
     };
-    steps_->stop([this, unmount] { invalidator_->run({}, unmount); });
+    const auto drain_invalidator = [this, unmount] { invalidator_->run({}, unmount); };
+    steps_->stop([this, drain_invalidator] { finder_->run({}, drain_invalidator); });
 }
 
 // --- Handover --------------------------------------------------------------------------------------------------------
@@ -325,7 +330,7 @@ void KernelDoor::resume() {
 }
 
 bool KernelDoor::awaits_kernel() const {
-    return !invalidator_->is_idle() || !steps_->is_idle();
+    return !invalidator_->is_idle() || !finder_->is_idle() || !steps_->is_idle();
 }
 
 bool KernelDoor::is_idle() const {

@@ -114,6 +114,7 @@ class KernelDoor final : public Port {
     EventPointer readable_;
     uint64_t next_call_ = 1;
     std::unique_ptr<Invalidator> invalidator_;
+    std::unique_ptr<Invalidator> finder_;  // Carries out ForgetCached.look_up.
     std::unique_ptr<InodeSteps> steps_;
     Interrupts interrupts_;
     LoopTimer caller_exit_;  // While it runs, no calls are read.

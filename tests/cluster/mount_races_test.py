@@ -1,6 +1,7 @@
-"""Races between readers, writers and a change of size, on the real kernel (actors/mount/kernel_sizes.h).
+"""Races between a mount's programs and a change of size or a moved directory, on the real kernel.
 
 The cases with preempted readers need a kernel that preempts system calls: `make test-long PART=preemption`."""
+import itertools
 import os
 import random
 import threading
@@ -97,6 +98,39 @@ class Races(MountTest):
                 file.write(LINE)
 
         self.grow_under_preempted_readers(rewrite_and_extend)
+
+    def find_moved_directories(self, change):
+        """Another client moves directories out of `old`, while a program here keeps calling `change`."""
+        here, there = os.path.dirname(self.here), os.path.dirname(self.there)
+        for name in "old", "new":
+            os.mkdir(f"{there}/{name}")
+        done = threading.Event()
+
+        def keep_changing():
+            for number in itertools.takewhile(lambda _: not done.is_set(), itertools.count()):
+                change(here, number)
+
+        with ThreadPoolExecutor(1) as pool:
+            changer = pool.submit(keep_changing)
+            try:
+                for number in range(2 * ROUNDS):
+                    os.mkdir(f"{there}/old/job-{number}")
+                    put(f"{there}/old/job-{number}/result", LINE)
+                    os.stat(f"{here}/old/job-{number}/result")
+                    os.rename(f"{there}/old/job-{number}", f"{there}/new/job-{number}")
+                    self.assertEqual(get(f"{here}/new/job-{number}/result"), LINE)
+            finally:
+                done.set()
+            changer.result()
+
+    def test_a_directory_is_found_after_it_has_left_a_busy_one(self):
+        self.find_moved_directories(lambda top, number: os.mknod(f"{top}/old/{number}"))
+
+    def test_a_moved_directory_is_found_beside_renames_between_others(self):
+        put(self.here, b"")
+        os.mkdir(f"{self.here}.d")
+        paths = self.here, f"{self.here}.d/log"
+        self.find_moved_directories(lambda _, number: os.rename(paths[number % 2], paths[1 - number % 2]))
 
     def test_an_open_beside_overwriters_follows_truncations(self):
         put(self.there, b"x" * 1500)
