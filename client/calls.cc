@@ -213,7 +213,12 @@ std::optional<CallEnd> Calls::on_reply(Message reply, Context& context) {
     }
     const bool is_unanswered = status.code() == pb::STATUS_UNAVAILABLE || status.code() == pb::STATUS_DEADLINE_EXCEEDED;
     if (is_unanswered && !reply->request_failed().not_sent()) call.outcome_unknown = true;
+    // An attempt that the call's deadline has cut short must not hide why the earlier ones failed.
+    const bool is_cut_short = from_runtime && status.code() == pb::STATUS_DEADLINE_EXCEEDED && call.failures > 0 &&
+                              context.now_us() >= call.request.until_us;
+    const std::string earlier_error = is_cut_short ? call.last_error : "";
     const Next next = judge(call, status, from_runtime, context);
+    if (!earlier_error.empty()) call.last_error = earlier_error;
     if (call.request.owner.kind == CallOwner::Kind::kSession) {
         session_error_ = status.code() == pb::STATUS_OK ? "" : call.last_error;
     }

@@ -149,7 +149,10 @@ Task<Message> GroupClient::deliver(const Message& request, Retries& retries) {
         if (is_write && is_unanswered && !reply->request_failed().not_sent()) retries.is_outcome_unknown = true;
         const bool is_redirected = !is_overloaded && follow_hint(node, status);
         // A redirect is only a step towards the leader, so it must not hide why the leader has failed.
-        if (is_unanswered || !is_redirected || retries.last_error.empty())
+        // Nor must an attempt that the deadline has cut short.
+        const bool is_cut_short =
+            status.code() == pb::STATUS_DEADLINE_EXCEEDED && redirects == 0 && retries.backoff.deadline.left_us() == 0;
+        if (((is_unanswered || !is_redirected) && !is_cut_short) || retries.last_error.empty())
             retries.last_error = str_cat(node, ": ", status.message());
         if (is_redirected && ++redirects <= kRedirectsMax) continue;
         redirects = 0;

@@ -108,6 +108,21 @@ TEST(ClientActor, a_redirect_does_not_hide_why_the_leader_refused) {
     EXPECT_NE(message.find("too few nodes are up"), std::string::npos) << message;
 }
 
+TEST(ClientActor, an_attempt_that_the_deadline_cuts_short_does_not_hide_a_refusal) {
+    auto kit = client_kit({"a:1"});
+    const uint64_t query = kit->request(stat_query("/"), kProgram, kSecond);
+    Message refusal = query_result(pb::STATUS_RESOURCE_EXHAUSTED);
+    refusal->mutable_query_result()->mutable_status()->set_message("start the nodes that are down");
+    kit->answer(kit->take(pb::Envelope::kQuery), std::move(refusal));
+    ASSERT_TRUE(kit->fire_next_timer());
+    const Message last = kit->take(pb::Envelope::kQuery);
+    kit->advance(last->deadline_us() - kit->now_us());
+    kit->fail(last, pb::STATUS_DEADLINE_EXCEEDED);
+    ASSERT_TRUE(answers(*kit, query) == 1 || kit->fire_next_timer());
+    const std::string message = kit->take_answer(query)->query_result().status().message();
+    EXPECT_NE(message.find("start the nodes that are down"), std::string::npos) << message;
+}
+
 TEST(ClientActor, a_retry_after_a_lost_reply_repeats_session_and_sequence) {
     auto kit = client_kit({"a:1", "b:1"});
     const uint64_t request = kit->request(make_directory("/a"), kProgram, 10 * kSecond);
