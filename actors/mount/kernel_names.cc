@@ -1,7 +1,6 @@
 #include "actors/mount/kernel_names.h"
 
 #include <algorithm>
-#include <memory>
 
 #include "actors/mount/mount.h"
 #include "runtime/check.h"
@@ -11,8 +10,6 @@ namespace sandstore {
 
 namespace {
 
-// Dropping an entry needs the lock of its directory, which the held call may have.
-constexpr uint64_t kMovedEntryWaitUs = 1'000'000;
 constexpr uint64_t kTimeoutRoundingUs = 20'000;  // The kernel adds up to two ticks, of at most 10 ms each.
 constexpr uint64_t kNamesTickUs = 5'000;
 constexpr size_t kKernelNamesMax = 50'000;
@@ -291,30 +288,12 @@ bool KernelNames::holds_entry(const Call& call, const EntryName& name, const pb:
     if (attributes.type() != pb::FILE_TYPE_DIRECTORY || name.first == 0) return false;
     forget_ended(context);
     const auto found = names_.find(attributes.inode());
-    if (found == names_.end() || found->second.name == name)
-        return holds_moved_entry(call, name, attributes.inode(), context);
+    if (found == names_.end() || found->second.name == name) return false;
     const uint64_t directory = found->second.name.first;
     revoked_.emplace(directory, attributes.inode());
     closed_.insert(directory);
     mount_.kernel_attributes.send(context);
     hold({call, name, directory, context.now_us()}, context);
-    return true;
-}
-
-// The kernel moves a directory's entry to another parent only if it gets the locks at once: that of the old parent, and
-// that of all renames between directories. Otherwise it repeats the path once, and then fails with ESTALE. So the next
-// lookup first drops the old entry, if there still is one. Doing so earlier would detach the mounts below it.
-// An entry that is in use survives that, and still needs the locks.
-bool KernelNames::holds_moved_entry(const Call& call, const EntryName& name, uint64_t inode, Context& context) {
-    const std::optional<EntryName> former = mount_.kernel.take_former_name(inode);
-    if (!former) return false;
-    mount_.kernel.drop_entry(*former);
-    mount_.calls.stall(call, context);
-    const Next resume = [this, call, name, is_waiting = std::make_shared<bool>(true)](Context& turn) {
-        if (std::exchange(*is_waiting, false)) serve_again(call, name, turn);
-    };
-    mount_.requests.after(kMovedEntryWaitUs, resume, context);
-    mount_.watch.after_queued(resume, context);
     return true;
 }
 

@@ -48,6 +48,8 @@ class KernelNames : public MountPart {
     // These two return true if the reply must not be sent. The call is then served again when that has changed.
     bool holds_attributes(const Call& call, uint64_t directory, Context& context);
     bool holds_entry(const Call& call, const EntryName& name, const pb::Attributes& attributes, Context& context);
+    // Repeats a held lookup, or without a name a request for attributes.
+    void serve_again(Call call, const EntryName& asked, Context& context);
 
     // --- Changes that the kernel does not know of. KernelAttributes::send() must follow before the next query.
     void revoke(uint64_t inode);
@@ -106,11 +108,9 @@ class KernelNames : public MountPart {
     bool has_unconfirmed_names(uint64_t directory) const;
     bool has_revoked_names(uint64_t directory) const;
     std::vector<uint64_t> late_names_without_lease(uint64_t directory, const Context& context);  // Their inodes.
-    bool holds_moved_entry(const Call& call, const EntryName& name, uint64_t inode, Context& context);
     void hold(HeldCall held, Context& context);
     void expire_revoked(uint64_t directory, Context& context);
     void serve_held(Context& context);
-    void serve_again(Call call, const EntryName& asked, Context& context);
 
     void forget_ended(const Context& context);
     void erase(uint64_t inode);

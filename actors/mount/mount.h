@@ -10,6 +10,7 @@
 
 #include "actors/mount/kernel_attributes.h"
 #include "actors/mount/kernel_cache.h"
+#include "actors/mount/kernel_moves.h"
 #include "actors/mount/kernel_names.h"
 #include "actors/mount/kernel_sizes.h"
 #include "actors/mount/mount_attributes.h"
@@ -50,6 +51,7 @@ struct Mount {
     MountLocks locks{*this};
     KernelAttributes kernel_attributes{*this};
     KernelNames names{*this};
+    KernelMoves moves{*this};
     OfflineRoot offline_root{*this};
     KernelSizes sizes{*this};
     MountHandover handover{*this};

@@ -70,6 +70,8 @@ void MountCalls::on_kernel_call(Message message, Context& context) {
     if (request.question().has_stat()) stats_.emplace(call.number, name_of(asked));
     if (const auto& attribute = request.question().get_extended_attribute(); attribute.name() == "security.capability")
         mount_.sizes.note_coming_write(attribute.at().inode());
+    if (request.question().has_stat() && mount_.moves.refuses(call, name_of(asked)))
+        return answer(call, make_status(pb::STATUS_ESTALE), context);
     if (call.is_own && request.has_change())
         return mount_.sizes.hold_lock(call, inode_changed_by(request.change()), context);
     if (call.is_own && mount_.sizes.answer_step_lookup(call, asked, context)) return;

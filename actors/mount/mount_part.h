@@ -23,7 +23,7 @@ struct MountHandle {
     uint64_t errors_at_open = 0;  // WritebackError::count at these times:
     uint64_t errors_synced = 0;   // when fsync last returned,
     uint64_t errors_refused = 0;  // and when a write was last refused.
-    uint64_t size_at_open = 0;    // The kernel's size was at least this.
+    uint64_t size_at_open = 0;    // KernelSizes::highest_size() at that time.
     // On which mount the presence lock (database_files.h) was held when it was last refused to this handle.
     FirstUser first_user = FirstUser::kUnknown;
 };

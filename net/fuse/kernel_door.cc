@@ -50,6 +50,17 @@ bool offers_expiry(std::string_view init_request) {
     return (init.flags & kHasUpperFlags) != 0 && (init.upper_flags & kHasExpireOnly) != 0;
 }
 
+// Linux 6.14 is the first to speak version 7.42 of the protocol, and the first to revalidate with a stable name.
+bool has_unstable_names(std::string_view init_request) {
+    constexpr uint32_t kStableNamesMinor = 42;
+    struct {
+        uint32_t major, minor;
+    } init{};
+    if (init_request.size() < sizeof(fuse_in_header) + sizeof(init)) return true;
+    std::memcpy(&init, init_request.data() + sizeof(fuse_in_header), sizeof(init));
+    return init.minor < kStableNamesMinor;
+}
+
 }  // namespace
 
 struct KernelDoor::Buffer {
@@ -221,6 +232,7 @@ void KernelDoor::begin() {
     traits_.set_root_inode(options_.root_inode);
     traits_.set_page_bytes(static_cast<uint32_t>(getpagesize()));
     traits_.set_expires_names(offers_expiry(init_request_));
+    traits_.set_has_unstable_names(has_unstable_names(init_request_));
     pb::KernelCall call;
     *call.mutable_traits() = traits_;
     tell(std::move(call));

@@ -1,6 +1,6 @@
 """Races between a mount's programs and a change of size or a moved directory, on the real kernel.
 
-The cases with preempted readers need a kernel that preempts system calls: `make test-long PART=preemption`."""
+Some fail only on an older kernel, or one that preempts system calls. `make test-long PART=preemption` has both."""
 import itertools
 import os
 import random
@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 # isort: split
 from harness import long_running, main
 from mount_guarantees_test import ROUNDS, get, put
-from mount_test import FORK, MountTest
+from mount_test import FORK, MountTest, checked
 
 LINE = b"y" * 19 + b"\n"
 
@@ -131,6 +131,26 @@ class Races(MountTest):
         os.mkdir(f"{self.here}.d")
         paths = self.here, f"{self.here}.d/log"
         self.find_moved_directories(lambda _, number: os.rename(paths[number % 2], paths[1 - number % 2]))
+
+    def test_the_old_name_of_a_renamed_directory_is_missing(self):
+        """Before Linux 6.14, a lookup that the mount reads late can carry the name that its entry has got since."""
+        here, there = os.path.dirname(self.here), os.path.dirname(self.there)
+        os.mkdir(f"{there}/0000")
+        put(f"{there}/0000/file", LINE)
+        os.setpriority(os.PRIO_PROCESS, int(checked("pgrep", "-f", f"sandstore mount {here} ").split()[0]), 10)
+
+        def exists(number):
+            time.sleep(random.random() * 0.004)
+            try:
+                return bool(os.stat(f"{here}/{number:04}/file"))
+            except FileNotFoundError:
+                return False
+
+        with ThreadPoolExecutor(2) as pool:
+            for number in range(10 * ROUNDS):
+                os.rename(f"{there}/{number:04}", f"{there}/{number + 1:04}")
+                self.assertEqual(list(pool.map(exists, (number + 1, number))), [True, False], number)
+                self.assertTrue(exists(number + 1))
 
     def test_an_open_beside_overwriters_follows_truncations(self):
         put(self.there, b"x" * 1500)

@@ -1,0 +1,48 @@
+// Guards the moment at which the kernel moves the entry of a directory that another client has renamed.
+//
+// A directory has one entry in the kernel, which moves when a lookup finds the directory under another name.
+//
+// 1. A move to another parent needs the lock of the old parent and that of all renames between directories. If either
+//    is taken, the kernel repeats the path once and then fails with ESTALE. So the second lookup first drops the old
+//    entry, if there still is one. An entry that is in use survives that, and still needs the locks.
+// 2. Before Linux 6.14, the request that revalidates an entry refers to the entry's name, which is copied only when the
+//    mount reads the request. After a move within a parent, a path through the old name can thus ask for the new one,
+//    and succeed. So until the move is over, each thread's first lookup of the new name gets ESTALE. The kernel then
+//    looks up the name that the path really has.
+//
+// Both remedies detach the mounts below the directory, so they apply only to lookups that meet a move.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <set>
+
+#include "actors/mount/mount_part.h"
+
+namespace sandstore {
+
+class KernelMoves : public MountPart {
+ public:
+    using MountPart::MountPart;
+
+    // Rule 2. Returns true if the lookup that has just arrived has to get ESTALE.
+    bool refuses(const Call& call, const EntryName& name);
+    // Call this before a lookup's reply gives the kernel a directory. Returns true if the reply must not be sent, by
+    // rule 1. The call is then served again.
+    bool holds_entry(const Call& call, const EntryName& name, uint64_t directory, Context& context);
+
+    bool is_idle() const { return moves_.empty(); }
+
+ private:
+    // A move within a parent.
+    struct Move {
+        uint64_t call = 0;           // The lookup that causes it.
+        std::set<uint32_t> threads;  // That of the lookup, and those that have been refused.
+    };
+
+    void await_move(const Call& call, const EntryName& name, uint64_t waited_us, Context& context);
+
+    std::map<EntryName, Move> moves_;  // By the new name.
+};
+
+}  // namespace sandstore
