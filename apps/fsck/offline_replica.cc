@@ -20,7 +20,10 @@ std::string snapshot_folder(uint32_t group) {
 // An unreadable block counts as damaged, and salvage gives its rows up. One failed read is too little proof of that.
 ExecuteOnDisk with_second_read(const OfflineDirectory::Disk& disk) {
     return [disk](const pb::DiskRequest& request, const Payload& in, Payload* out) {
-        if (!std::ranges::all_of(request.operations(), &pb::DiskOperation::has_read)) return disk(request, in, out);
+        const auto reads = [](const pb::DiskOperation& operation) {
+            return operation.has_read() || operation.has_list();
+        };
+        if (!std::ranges::all_of(request.operations(), reads)) return disk(request, in, out);
         Payload bytes;
         pb::DiskReply reply = disk(request, in, &bytes);
         if (reply.error() != 0) return disk(request, in, out);

@@ -144,7 +144,10 @@ PageView PageDatabase::get(const PageRef& ref, std::string* bytes) {
 std::optional<std::string> PageDatabase::salvage(uint64_t id) {
     const ExclusiveLock lock(mutex_);
     if (!salvage_) salvage_.emplace(&env_, folder_);
-    return salvage_->get(page_key(id));
+    leveldb::Status failure;
+    std::optional<std::string> page = salvage_->get(page_key(id), &failure);
+    if (!page) check(failure);
+    return page;
 }
 
 uint64_t PageDatabase::next_id(uint64_t used_id) {

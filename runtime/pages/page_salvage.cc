@@ -38,8 +38,8 @@ struct TableCursor {
         options.paranoid_checks = true;
         leveldb::RandomAccessFile* opened_file = nullptr;
         leveldb::Table* opened = nullptr;
-        if (env->NewRandomAccessFile(path, &opened_file).ok())
-            leveldb::Table::Open(options, opened_file, bytes, &opened);
+        opening = env->NewRandomAccessFile(path, &opened_file);
+        if (opening.ok()) opening = leveldb::Table::Open(options, opened_file, bytes, &opened);
         file.reset(opened_file);
         table.reset(opened);
         leveldb::ReadOptions reads;
@@ -47,7 +47,9 @@ struct TableCursor {
         at.reset(table == nullptr ? leveldb::NewEmptyIterator() : table->NewIterator(reads));
     }
     std::string key() const { return at->Valid() ? untagged(at->key()) : ""; }
+    leveldb::Status status() const { return opening.ok() ? at->status() : opening; }
 
+    leveldb::Status opening;
     UntaggedOrder order;
     std::unique_ptr<leveldb::RandomAccessFile> file;
     std::unique_ptr<leveldb::Table> table;
@@ -74,12 +76,12 @@ void PageSalvage::add_to_mirror(const std::string& key, std::string_view page, s
     append_frame(record.append(key).append(page), file);
 }
 
-void PageSalvage::read_mirror() {
+leveldb::Status PageSalvage::read_mirror() {
     constexpr size_t kPageOffset = sizeof(uint32_t) + sizeof(uint64_t);
     DiskCall call;
     call.read(str_cat(folder_, "/", kMirrorFile), 0, kPageBytesMax);
     Payload read;
-    if (env_->run(call, &read).IsIOError()) return;
+    if (leveldb::Status status = env_->run(call, &read); status.IsIOError()) return status;
     mirror_.emplace();
     const std::string file = read.to_string();
     for (std::string_view rest = file; !rest.empty();) {
@@ -87,15 +89,23 @@ void PageSalvage::read_mirror() {
         if (record.size() > kPageOffset && fixed32_at(record, 0) == crc32c(record.substr(sizeof(uint32_t))))
             mirror_->emplace(record.substr(sizeof(uint32_t), sizeof(uint64_t)), record.substr(kPageOffset));
     }
+    return {};
 }
 
-std::optional<std::string> PageSalvage::get(const std::string& key) {
-    if (!mirror_) read_mirror();
+std::optional<std::string> PageSalvage::get(const std::string& key, leveldb::Status* failure) {
+    const auto note = [failure](const leveldb::Status& status) {
+        if (status.IsIOError()) *failure = status;
+    };
+    if (!mirror_) note(read_mirror());
     if (mirror_ && mirror_->contains(key)) return mirror_->at(key);
     DiskCall call;
     call.list(folder_);
     pb::DiskReply listed;
-    if (!env_->run(call, nullptr, &listed).ok()) return std::nullopt;
+    Payload unused;
+    if (const leveldb::Status status = env_->run(call, &unused, &listed); !status.ok()) {
+        note(status);
+        return std::nullopt;
+    }
     std::vector<std::pair<std::string, uint64_t>> tables;  // The paths and sizes of those that may have the key.
     for (const pb::DiskFile& file : listed.files()) {
         if (!file.name().ends_with(".ldb")) continue;
@@ -111,6 +121,7 @@ std::optional<std::string> PageSalvage::get(const std::string& key) {
         const TableCursor cursor(env_, path, bytes, false);
         cursor.at->Seek(key + std::string(kKeyTagBytes, '\0'));
         if (cursor.key() == key && !cursor.at->value().empty()) return cursor.at->value().ToString();
+        note(cursor.status());
     }
     return std::nullopt;
 }

@@ -21,7 +21,8 @@ class PageSalvage {
     PageSalvage(DiskEnv* env, std::string folder) : env_(env), folder_(std::move(folder)) {}
 
     // Also reads the index and the outermost blocks of each table that it has not seen yet. Not thread-safe.
-    std::optional<std::string> get(const std::string& key);
+    // Sets `failure` for an error that is no damage, such as EMFILE. The page may then exist although it was not found.
+    std::optional<std::string> get(const std::string& key, leveldb::Status* failure);
 
  private:
     struct KeyRange {  // An empty key is unknown.
@@ -30,7 +31,7 @@ class PageSalvage {
     };
 
     const KeyRange& range_of(const std::string& path, uint64_t bytes);
-    void read_mirror();
+    leveldb::Status read_mirror();
 
     DiskEnv* env_;
     std::string folder_;

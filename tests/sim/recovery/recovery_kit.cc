@@ -168,6 +168,7 @@ bool FailingDisk::rename_directory(const pb::DiskOperation::Rename& rename) {
 
 pb::DiskReply FailingDisk::execute(const pb::DiskRequest& request, const Payload& in, Payload* out) {
     const auto count = static_cast<uint64_t>(request.operations_size());
+    if (count == 1 && request.operations(0).has_list()) listings_.insert(operations());
     const bool fails = operations_left_ && *operations_left_ < count;
     if (!fails) {
         if (operations_left_) *operations_left_ -= count;
@@ -185,7 +186,7 @@ pb::DiskReply FailingDisk::execute(const pb::DiskRequest& request, const Payload
     first.mutable_operations()->DeleteSubrange(static_cast<int>(passing), static_cast<int>(count - passing));
     pb::DiskReply reply = disk_.execute(first, in, out);
     if (reply.error() != 0) return reply;
-    reply.set_error(EIO);
+    reply.set_error(failure_ == Failure::kNoMemory ? ENOMEM : EIO);
     reply.set_failed_operation(static_cast<uint32_t>(passing));
     reply.set_sync_failed(request.operations(static_cast<int>(passing)).has_sync());
     return reply;

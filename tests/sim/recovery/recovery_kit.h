@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -59,6 +60,7 @@ class FailingDisk {
     enum class Failure {
         kPowerCut,  // In the middle of the operation. All later ones fail too, until reboot().
         kError,     // The operation fails with EIO and has no effect. Later ones work.
+        kNoMemory,  // Likewise with ENOMEM, which is no sign of damage.
     };
 
     FailingDisk(const SimDisk::Copy& files, uint64_t seed);
@@ -69,6 +71,7 @@ class FailingDisk {
     bool has_failed() const { return has_failed_; }
     uint64_t operations() const { return disk_.operations(); }  // So far.
     void reboot();                                              // Loses what is not synced. Nothing fails afterwards.
+    bool is_listing(uint64_t operation) const { return listings_.contains(operation); }
 
     // Opens the directory as a command does, and returns "" or the problem. This object must outlive `directory`.
     std::string open(OfflineDirectory* directory);
@@ -79,6 +82,7 @@ class FailingDisk {
     bool rename_directory(const pb::DiskOperation::Rename& rename);
 
     SimDisk disk_;
+    std::set<uint64_t> listings_;  // The operations that have listed a directory.
     std::optional<uint64_t> operations_left_;
     Failure failure_ = Failure::kError;
     bool has_failed_ = false;

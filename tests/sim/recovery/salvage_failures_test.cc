@@ -61,10 +61,13 @@ class DamagedNode {
         // The lines about the replica as a whole name no loss.
         const std::string whole = group_ == 0 ? "file metadata: " : "Raft group ";
         std::erase_if(losses, [&whole](const std::string& loss) { return loss.starts_with(whole); });
-        for (const auto failure : {FailingDisk::Failure::kPowerCut, FailingDisk::Failure::kError}) {
+        using enum FailingDisk::Failure;
+        for (const auto failure : {kPowerCut, kError, kNoMemory}) {
             for (uint64_t operation = operations; operation-- > 0;) {
                 // The last ones replace and delete. Of the others, which mostly read, the ordinary run takes a sample.
-                if (operation + 16 < operations && operation % 32 != 0 && setting_or(kSeedsVariable, 0) == 0) continue;
+                const bool is_sampled = operation + 16 >= operations || operation % 32 == 0 ||
+                                        (failure != kPowerCut && undisturbed.is_listing(operations_before + operation));
+                if (!is_sampled && setting_or(kSeedsVariable, 0) == 0) continue;
                 const std::string when = str_cat(" after failure ", static_cast<int>(failure), " at ", operation);
                 FailingDisk disk(files_, operation);
                 disk.fail_at(operation, failure);
