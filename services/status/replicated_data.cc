@@ -123,6 +123,15 @@ std::string lost_since_count(const LedCluster& cluster) {
     return "";
 }
 
+// The lines of a status are not taken at one moment, so a node can have returned after the leader wrote its own.
+bool has_returned_since_count(const LedCluster& cluster) {
+    return std::ranges::any_of(cluster.leader.view().peers(), [&cluster](const pb::PeerView::Peer& peer) {
+        const pb::NodeStatus* line = cluster.find(peer.id());
+        return peer.route() == pb::PeerView::DOWN && line != nullptr && line->up() &&
+               is_member(cluster.members(), peer.id());
+    });
+}
+
 // Why no chunk can be known to outlive this node; empty when all can. The leader has counted who holds what. Whatever
 // was written since then is on a majority of its copies, and all the nodes that were counted are still there.
 std::string last_copies(const LedCluster& cluster, const pb::NodeStatus& node) {
@@ -335,7 +344,7 @@ class ChunkData final : public ReplicatedData {
     std::string under_replicated(const LedCluster& cluster) const override {
         const pb::CopiesReport& report = cluster.leader.copies_report();
         if (report.rounds() == 0) return counts_no_chunks(cluster.leader) ? "" : kChunksUncounted;
-        if (report.fewer() == 0) return report.outdated() ? kChunksUncounted : "";
+        if (report.fewer() == 0) return report.outdated() || has_returned_since_count(cluster) ? kChunksUncounted : "";
         std::string text =
             str_cat(report.estimated() ? "about " : "", report.fewer(), " of ", report.chunks(),
                     " chunks have fewer than ", report.copies(), report.copies() == 1 ? " replica" : " replicas");

@@ -500,6 +500,16 @@ TEST(Maintenance, copies_are_intact_when_each_chunk_has_as_many_as_promised) {
     EXPECT_FALSE(copies_are_intact(status).yes);
 }
 
+TEST(Maintenance, copies_are_not_known_to_be_intact_if_a_node_returns_while_the_status_is_gathered) {
+    pb::ClusterStatus status = cluster_of(5);
+    pb::PeerView::Peer& peer = *status.mutable_nodes(0)->mutable_view()->add_peers();
+    peer.set_id("node-4");
+    peer.set_route(pb::PeerView::RELAYED);
+    EXPECT_TRUE(copies_are_intact(status).yes);
+    peer.set_route(pb::PeerView::DOWN);
+    EXPECT_FALSE(copies_are_intact(status).yes);
+}
+
 TEST(Maintenance, with_a_single_copy_of_each_chunk_a_node_that_holds_some_stays) {
     pb::ClusterStatus status = cluster_of(3);
     for (pb::NodeStatus& node : *status.mutable_nodes()) node.set_copies(1);
