@@ -489,7 +489,10 @@ def cluster_drain_until_warned(world):
         world.drained.add(node.node_id)
         wait_until(f"{node.node_id} is drained",
                    lambda path=path: json.loads(world.rest(f"GET {path}"))["state"] == "drained", LONG_S)
-        if warnings:
+        # A warning can come from the last count of the chunks, and concern only data that has been deleted since.
+        needed = 1 + max(COPIES - 1, *(entry.tolerance for entry in (world.files | world.objects).values()))
+        is_short = len(world.cluster.nodes) - len(world.drained) < needed
+        if warnings and (is_short or world.node.get("/health")[0] != 200):
             break
         world.check()
     world.check_content()
