@@ -4,7 +4,8 @@
 //
 // 1. A move to another parent needs the lock of the old parent and that of all renames between directories. If either
 //    is taken, the kernel repeats the path once and then fails with ESTALE. So the second lookup first drops the old
-//    entry, if there still is one. An entry that is in use survives that, and still needs the locks.
+//    entry, if there still is one. An entry that is in use survives that, so the lookup also keeps other programs out
+//    of these locks (DirectoryLocks).
 // 2. Before Linux 6.14, the request that revalidates an entry refers to the entry's name, which is copied only when the
 //    mount reads the request. After a move within a parent, a path through the old name can thus ask for the new one,
 //    and succeed. So until the move is over, each thread's first lookup of the new name gets ESTALE. The kernel then
@@ -40,7 +41,9 @@ class KernelMoves : public MountPart {
         std::set<uint32_t> threads;  // That of the lookup, and those that have been refused.
     };
 
-    void await_move(const Call& call, const EntryName& name, uint64_t waited_us, Context& context);
+    void serve_without_rivals(const Call& call, const EntryName& name, Context& context);
+    // Runs `end` when the call's move is over, or after `limit_us`.
+    void await_move(const Call& call, uint64_t limit_us, const Next& end, Context& context);
 
     std::map<EntryName, Move> moves_;  // By the new name.
 };

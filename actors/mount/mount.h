@@ -8,6 +8,7 @@
 // - Bytes that write(2) has accepted are dropped only when they are stored, or an error is noted (MountWrites).
 #pragma once
 
+#include "actors/mount/directory_locks.h"
 #include "actors/mount/kernel_attributes.h"
 #include "actors/mount/kernel_cache.h"
 #include "actors/mount/kernel_moves.h"
@@ -52,6 +53,7 @@ struct Mount {
     KernelAttributes kernel_attributes{*this};
     KernelNames names{*this};
     KernelMoves moves{*this};
+    DirectoryLocks directory_locks{*this};
     OfflineRoot offline_root{*this};
     KernelSizes sizes{*this};
     MountHandover handover{*this};

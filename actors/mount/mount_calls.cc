@@ -65,6 +65,7 @@ void MountCalls::on_kernel_call(Message message, Context& context) {
     SANDSTORE_CHECK(is_new, "call ", call.number, " arrives twice");
     mount_.names.note_call(request, context);
     mount_.sizes.note_call(call);
+    mount_.directory_locks.note_call(request);
     next_call_ = std::max(next_call_, call.number + 1);
     const pb::At& asked = request.question().stat().at();
     if (request.question().has_stat()) stats_.emplace(call.number, name_of(asked));
@@ -157,6 +158,7 @@ void MountCalls::answer(const Call& call, pb::KernelReply reply, Context& contex
         const bool opens_path = asked != stats_.end() && asked->second.second.empty();
         if (opens_path && mount_.names.holds_attributes(call, asked->second.first, context)) return;
     }
+    mount_.directory_locks.note_answer(call, context);
     calls_.erase(call.number);
     stalled_.erase(call.number);
     interrupted_.erase(call.number);

@@ -26,7 +26,8 @@ std::optional<std::string_view> MountHandover::obstacle() const {
     if (!mount_.registration.is_registered()) return "the mount is not registered with the cluster";
     if (!mount_.delegations.is_idle()) return "delegations are not returned yet";
     if (!mount_.watch.is_idle() || !mount_.sizes.is_idle()) return "the kernel's caches are being invalidated";
-    if (!mount_.names.is_idle() || !mount_.moves.is_idle()) return "the kernel's names have not expired yet";
+    if (!mount_.names.is_idle() || !mount_.moves.is_idle() || !mount_.directory_locks.is_idle())
+        return "the kernel's names have not expired yet";
     if (!mount_.locks.is_idle()) return "locks are being changed";
     if (mount_.calls.count() != mount_.locks.wait_count() ||
         mount_.requests.count() != (mount_.watch.is_asking() ? 1U : 0U))

@@ -249,8 +249,12 @@ void MountLookups::send_attributes(const Call& call, const pb::Attributes& attri
     if (mount_.calls.has_ended(call)) return;
     const bool is_lookup = name != nullptr && call.kind == pb::KernelCall::kQuestion;
     if (is_lookup && mount_.names.holds_entry(call, *name, attributes, context)) return;
-    const bool may_move = is_lookup && name->first != 0 && attributes.type() == pb::FILE_TYPE_DIRECTORY;
-    if (may_move && mount_.moves.holds_entry(call, *name, attributes.inode(), context)) return;
+    const EntryName asked = is_lookup ? *name : EntryName(attributes.inode(), "");
+    // The lookup of a file handle has no name.
+    if (call.kind == pb::KernelCall::kQuestion && attributes.type() == pb::FILE_TYPE_DIRECTORY && asked.first != 0) {
+        if (mount_.directory_locks.holds(call, asked)) return;
+        if (is_lookup && mount_.moves.holds_entry(call, asked, attributes.inode(), context)) return;
+    }
     pb::KernelReply reply;
     if (!kernel_size || !mount_.kernel.knows(attributes.inode())) {
         if (call.kind == pb::KernelCall::kQuestion) mount_.sizes.keep_pages(attributes, &reply, context);
