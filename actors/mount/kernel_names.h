@@ -37,6 +37,9 @@ class KernelNames : public MountPart {
 
     using MountPart::MountPart;
 
+    // Whether /proc is known not to show this caller.
+    bool is_hidden(uint32_t thread) const { return thread == 0 || probing_ == Probing::kFails; }
+
     // --- Calls and replies
     void note_call(const pb::KernelCall& request, Context& context);  // Confirms the thread's previous reply.
     // Sets the timeouts of the names in the reply, and clears that of a directory by rule 2. Every reply passes here,

@@ -446,7 +446,7 @@ void KernelSizes::begin_attempt(uint64_t inode, Resize& resize, Context& context
     if (waits_for_target_page(inode, resize, context)) return;
     Bounds& bounds = bounds_[inode];
     resize.attempt = Attempt{.id = next_attempt_++, .target = *resize.target, .old_size = bounds.low};
-    bounds.padding.cached_until.reset();
+    note_dropped_pages(inode);
     Next padding_gone = [this, inode, id = resize.attempt->id](Context& turn) {
         Resize& now = resizes_.at(inode);
         --now.steps;
@@ -454,7 +454,7 @@ void KernelSizes::begin_attempt(uint64_t inode, Resize& resize, Context& context
         advance(inode, turn);
     };
     const uint64_t size = resize.target->attributes.size();
-    if (size > bounds.low) padding_gone = retire_padding(inode, std::move(padding_gone));
+    if (size > bounds.low) padding_gone = retire_padding(inode, 0, std::move(padding_gone));
     const auto dropped = [this, inode, size, padding_gone](const Message&, Context& turn) {
         after_readers(inode, size, padding_gone, turn);
     };

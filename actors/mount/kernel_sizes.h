@@ -33,6 +33,8 @@
 //    A reader that finds the page in the cache makes no call. So if the page may have been dropped, the size also waits
 //    until each thread that has opened the file or asked for a page has slept or run (InodeStep.AWAIT_READERS). The
 //    other threads of their processes are left out, because there can be hundreds, and some may get no CPU time.
+//    For a thread that /proc does not show, the step waits for a time that depends on the machine's load. So that an
+//    append need not wait that long, it keeps the page, and waits until the cluster has stored it at the same offset.
 //
 // The kernel ignores a reply that overlaps a write, and the caller then reads up to the kernel's size. The write may go
 // by an outdated size, and raises it only when its thread runs again. So:
@@ -49,6 +51,7 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "actors/mount/mount_part.h"
@@ -72,7 +75,8 @@ class KernelSizes : public MountPart {
     void note_written_bytes(uint64_t inode, uint64_t offset, std::string_view bytes, bool appends);  // Includes that.
     // The kernel asks for security.capability before each write, when it has chosen the offset.
     void note_coming_write(uint64_t inode);
-    void note_call(const Call& call);  // It may show that its thread has moved on (rule 8).
+    void note_call(const Call& call);         // It may show that its thread has moved on (rule 8).
+    void note_dropped_pages(uint64_t inode);  // By something other than an invalidation.
     void begin_truncation(uint64_t inode);
     void end_truncation(uint64_t inode, std::optional<uint64_t> size, Context& context);  // No size: it has failed.
     void forget(uint64_t inode);
@@ -93,9 +97,9 @@ class KernelSizes : public MountPart {
     bool answer_refresh(const Call& call, uint64_t inode, Context& context);
     // The kernel caches an append at the size that it knows, although the cluster may put it after those of other
     // clients. So if the file has readers, the append's pages are dropped before the reply raises that size.
-    void answer_append(const Call& call, uint64_t inode, uint64_t offset, uint64_t end, Context& context);
+    void answer_append(const Call& call, uint64_t handle, uint64_t offset, uint64_t end, Context& context);
     // Answers any other write(2) that has been accepted.
-    void answer_write(const Call& call, uint64_t inode, uint64_t end, Context& context);
+    void answer_write(const Call& call, uint64_t handle, uint64_t end, Context& context);
     // Keeps the change that InodeStep.LOCK has caused, until the size is set.
     void hold_lock(const Call& call, uint64_t inode, Context& context);
     // Answers a step's lookup of a file by its number. Returns false for other names.
@@ -124,6 +128,7 @@ class KernelSizes : public MountPart {
         uint64_t retired = 0;  // The pages of this many are gone, and no reader has them.
         // The page is still cached unless the inode has an invalidation with a higher number. Nothing: that is unknown.
         std::optional<uint64_t> cached_until;
+        uint64_t drops = 0;  // Calls of note_dropped_pages().
     };
     // The kernel applies a reply when the calling thread runs again, and ignores one that was overtaken.
     struct Bounds {
@@ -141,6 +146,12 @@ class KernelSizes : public MountPart {
         uint32_t truncations = 0;              // In flight.
         bool is_truncated = false;             // No other size has followed that of a truncation.
         Padding padding;
+    };
+    struct Append {
+        uint64_t inode = 0;
+        uint64_t handle = 0;
+        uint64_t offset = 0;  // The kernel's.
+        uint64_t end = 0;
     };
     struct HeldRead {
         uint64_t end() const { return read.offset + bytes.size(); }
@@ -238,6 +249,8 @@ class KernelSizes : public MountPart {
     uint64_t page_bytes() const;
     uint64_t page_of(uint64_t offset) const { return offset / page_bytes() * page_bytes(); }
     Next hold_write(const Call& call, uint64_t inode, uint64_t end);  // Returns the function that answers it.
+    void drop_appended_pages(const Append& append, const Next& answer, Context& context);
+    void confirm_append(const Append& append, const Next& answer, Context& context);
     uint64_t safe_end(uint64_t inode, const Resize& resize);
     bool would_expose_append(uint64_t inode, const Resize& resize);
     bool has_appender(uint64_t inode) const;
@@ -254,16 +267,21 @@ class KernelSizes : public MountPart {
     // Runs `next` when rule 8 allows this size, which is usually at once.
     void after_readers(uint64_t inode, uint64_t size, const Next& next, Context& context, uint64_t waited_us = 0);
     // Call it before the last page is dropped, and its result afterwards. That runs `next` when no reader has the page.
-    Next retire_padding(uint64_t inode, Next next);
+    // `writer` is the handle of the write that raises the size, or 0.
+    Next retire_padding(uint64_t inode, uint64_t writer, Next next);
+    bool has_cached_padding(uint64_t inode) const;  // There is a padded page, and the mount has not dropped it.
     // Runs `next` when each reader has either the cached last page or none.
-    void after_stale_padding(uint64_t inode, const Next& next, Context& context);
-    void await_readers(uint64_t inode, const Next& next, Context& context);
+    void after_stale_padding(uint64_t inode, uint64_t writer, const Next& next, Context& context);
+    std::set<uint32_t> readers_of(uint64_t inode, uint64_t writer) const;
+    bool has_hidden_reader(uint64_t inode, uint64_t writer) const;
+    void await_readers(uint64_t inode, uint64_t writer, const Next& next, Context& context);
     static bool has_taken_size(const pb::ThreadState& state, PaddedRead* read, const Context& context);
 
     std::map<uint64_t, Bounds> bounds_;            // Of the regular files that the kernel knows.
     std::map<uint32_t, PaddedRead> padded_reads_;  // By thread.
     std::map<uint64_t, Resize> resizes_;
     uint64_t next_attempt_ = 1;
+    bool has_warned_of_hidden_readers_ = false;
 };
 
 }  // namespace sandstore

@@ -1,5 +1,6 @@
 // Rules 3, 4 and 7 of kernel_sizes.h: changing the size of a file that is appended to.
 #include <algorithm>
+#include <memory>
 #include <utility>
 
 #include "actors/mount/mount.h"
@@ -12,6 +13,8 @@ namespace {
 
 constexpr uint32_t kLockPollsMax = 8;
 constexpr uint32_t kComingWritePollsMax = 256;  // Some other system calls ask for security.capability too.
+// In an outage, appends are buffered as usual after this time.
+constexpr uint64_t kAppendConfirmationMaxUs = 1'000'000;
 
 }  // namespace
 
@@ -34,9 +37,39 @@ uint64_t KernelSizes::highest_size(uint64_t inode) const {
     return size;
 }
 
-void KernelSizes::answer_append(const Call& call, uint64_t inode, uint64_t offset, uint64_t end, Context& context) {
-    File& file = mount_.files.at(inode);
+void KernelSizes::answer_append(const Call& call, uint64_t handle, uint64_t offset, uint64_t end, Context& context) {
+    const uint64_t inode = mount_.files.handle_at(handle).inode;
+    const File& file = mount_.files.at(inode);
     if (!file.has_reader || planted("misplaced-append-cached")) return mount_.calls.answer(call, pb::Status(), context);
+    const Append append{.inode = inode, .handle = handle, .offset = offset, .end = end};
+    const Next answer = hold_write(call, inode, end);
+    // The first part of a write(2) is not stored without the rest.
+    const bool keeps_page = file.open_append == 0 && has_cached_padding(inode) && has_hidden_reader(inode, handle);
+    keeps_page ? confirm_append(append, answer, context) : drop_appended_pages(append, answer, context);
+}
+
+// The kernel has copied the bytes into the readers' page. If they are stored elsewhere, the file is invalidated.
+void KernelSizes::confirm_append(const Append& append, const Next& answer, Context& context) {
+    const auto resume = [this, append, answer, errors = mount_.files.at(append.inode).error.count,
+                         replies = bounds_[append.inode].padding.replies,
+                         is_waiting = std::make_shared<bool>(true)](bool is_stored, Context& turn) {
+        if (!std::exchange(*is_waiting, false)) return;
+        const bool is_in_place = is_stored && mount_.files.at(append.inode).error.count == errors &&
+                                 has_cached_padding(append.inode) && !resizes_.contains(append.inode);
+        if (!is_in_place && !planted("unconfirmed-append-kept")) return drop_appended_pages(append, answer, turn);
+        Padding& padding = bounds_[append.inode].padding;
+        if (page_of(append.end) != page_of(append.offset)) padding.retired = std::max(padding.retired, replies);
+        answer(turn);
+    };
+    mount_.requests.after(
+        kAppendConfirmationMaxUs, [resume](Context& turn) { resume(false, turn); }, context);
+    mount_.writes.after_stored(
+        append.inode, [resume](Context& turn) { resume(true, turn); }, context);
+}
+
+void KernelSizes::drop_appended_pages(const Append& append, const Next& answer, Context& context) {
+    const uint64_t inode = append.inode;
+    File& file = mount_.files.at(inode);
     const auto drop = [this, inode](uint64_t from, uint64_t to, const Next& next, Context& turn) {
         if (from >= to) return next(turn);
         pb::ForgetCached request;
@@ -49,22 +82,31 @@ void KernelSizes::answer_append(const Call& call, uint64_t inode, uint64_t offse
         const auto dropped = [next](const Message&, Context& last) { next(last); };
         mount_.requests.ask_kernel(std::move(request), dropped, turn, mount_.settings.timeout_us());
     };
-    const Next answer = retire_padding(inode, hold_write(call, inode, end));
+    const Next retire = [this, inode, next = retire_padding(inode, append.handle, answer)](Context& turn) {
+        note_dropped_pages(inode);
+        next(turn);
+    };
     // A page that is written in part becomes readable only if it was cached before.
-    const uint64_t first = page_of(offset);
+    const uint64_t first = page_of(append.offset);
     const bool may_be_cached = std::exchange(file.may_cache_end, false) || bounds_[inode].padding.is_pending();
     const uint64_t whole = may_be_cached ? first + page_bytes() : first;
-    const uint64_t rest = std::max(whole, page_of(offset + page_bytes() - 1));
-    const Next drop_rest = [drop, answer, rest, last = page_of(end)](Context& turn) { drop(rest, last, answer, turn); };
+    const uint64_t rest = std::max(whole, page_of(append.offset + page_bytes() - 1));
+    const Next drop_rest = [drop, retire, rest, last = page_of(append.end)](Context& turn) {
+        drop(rest, last, retire, turn);
+    };
     // The readers come first: one that has its reply may still hold the page's lock, at which the drop would end.
     after_readers(
-        inode, end, [drop, drop_rest, first, whole](Context& turn) { drop(first, whole, drop_rest, turn); }, context);
+        inode, append.end, [drop, drop_rest, first, whole](Context& turn) { drop(first, whole, drop_rest, turn); },
+        context);
 }
 
-void KernelSizes::answer_write(const Call& call, uint64_t inode, uint64_t end, Context& context) {
+void KernelSizes::answer_write(const Call& call, uint64_t handle, uint64_t end, Context& context) {
+    const uint64_t inode = mount_.files.handle_at(handle).inode;
     if (!mount_.files.at(inode).has_reader) return mount_.calls.answer(call, pb::Status(), context);
     const Next answer = hold_write(call, inode, end);
-    const Next extend = [this, inode, answer](Context& turn) { after_stale_padding(inode, answer, turn); };
+    const Next extend = [this, inode, handle, answer](Context& turn) {
+        after_stale_padding(inode, handle, answer, turn);
+    };
     after_readers(inode, end, bounds_[inode].unseen == end ? extend : answer, context);
 }
 

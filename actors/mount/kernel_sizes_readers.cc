@@ -36,7 +36,7 @@ void KernelSizes::note_call(const Call& call) {
 void KernelSizes::send_padded(uint64_t inode, const File::Read& read, Payload bytes, Context& context) {
     Padding& padding = bounds_[inode].padding;
     if (!padding.is_pending()) padding.cached_until = mount_.kernel.completed();
-    if (resizes_.contains(inode)) padding.cached_until.reset();  // A refresh drops all pages.
+    if (resizes_.contains(inode)) note_dropped_pages(inode);  // A refresh drops all pages.
     ++padding.replies;
     // Thread 0 is in another PID namespace. Read-ahead can be answered after its thread has moved on.
     const bool may_be_waiting = read.call.thread != 0 && !mount_.calls.has_later_call(read.call, follows_reads);
@@ -82,7 +82,7 @@ void KernelSizes::after_readers(uint64_t inode, uint64_t size, const Next& next,
     mount_.requests.ask_kernel(std::move(request), probed, context, kNoTimeoutUs);
 }
 
-KernelSizes::Next KernelSizes::retire_padding(uint64_t inode, Next next) {
+KernelSizes::Next KernelSizes::retire_padding(uint64_t inode, uint64_t writer, Next next) {
     const Padding& padding = bounds_[inode].padding;
     if (!padding.is_pending()) return next;
     const Next retire = [this, inode, replies = padding.replies, next = std::move(next)](Context& turn) {
@@ -90,38 +90,72 @@ KernelSizes::Next KernelSizes::retire_padding(uint64_t inode, Next next) {
             found->second.padding.retired = std::max(found->second.padding.retired, replies);
         next(turn);
     };
-    return [this, inode, retire](Context& turn) { await_readers(inode, retire, turn); };
+    return [this, inode, writer, retire](Context& turn) { await_readers(inode, writer, retire, turn); };
+}
+
+void KernelSizes::note_dropped_pages(uint64_t inode) {
+    const auto found = bounds_.find(inode);
+    if (found == bounds_.end()) return;
+    found->second.padding.cached_until.reset();
+    ++found->second.padding.drops;
+}
+
+bool KernelSizes::has_cached_padding(uint64_t inode) const {
+    const Padding& padding = bounds_.at(inode).padding;
+    return padding.is_pending() && padding.cached_until >= mount_.kernel.last_invalidation(inode);
 }
 
 // A write updates the cached page in place, so it need not wait for the readers of that one.
-void KernelSizes::after_stale_padding(uint64_t inode, const Next& next, Context& context) {
-    const Padding& padding = bounds_[inode].padding;
-    const bool is_cached = padding.cached_until >= mount_.kernel.last_invalidation(inode) && !has_appender(inode);
-    if (!padding.is_pending() || is_cached) return next(context);
-    const auto completed = resizes_.contains(inode) ? std::nullopt : std::optional(mount_.kernel.completed());
-    const Next settle = [this, inode, completed, attempts = next_attempt_, next](Context& turn) {
-        if (attempts == next_attempt_) bounds_[inode].padding.cached_until = completed;
-        next(turn);
-    };
-    await_readers(inode, settle, context);
+void KernelSizes::after_stale_padding(uint64_t inode, uint64_t writer, const Next& next, Context& context) {
+    if (!bounds_[inode].padding.is_pending() || (has_cached_padding(inode) && !has_appender(inode)))
+        return next(context);
+    await_readers(inode, writer, next, context);
 }
 
-void KernelSizes::await_readers(uint64_t inode, const Next& next, Context& context) {
-    const File* file = mount_.files.find_file(inode);
-    if (file == nullptr || planted("size-grows-under-cached-page")) return next(context);
+// A hidden thread that uses the writer's own descriptor is left out, because it is nearly always the writer.
+std::set<uint32_t> KernelSizes::readers_of(uint64_t inode, uint64_t writer) const {
     std::set<uint32_t> threads;
-    for (const auto& [handle, thread] : file->recent_readers) threads.insert(thread);
+    const File* file = mount_.files.find_file(inode);
+    if (file == nullptr) return threads;
+    const auto add = [&](uint64_t handle, uint32_t thread) {
+        if (!mount_.names.is_hidden(thread) || (handle != writer && !planted("size-grows-under-hidden-reader")))
+            threads.insert(thread);
+    };
+    for (const auto& [handle, thread] : file->recent_readers) add(handle, thread);
     for (const auto& [handle, thread] : file->openers) {
         if (threads.size() >= kAwaitedReadersMax) break;
-        if (mount_.files.handles().at(handle).reads) threads.insert(thread);
+        if (mount_.files.handles().at(handle).reads) add(handle, thread);
     }
-    threads.erase(0);
-    if (threads.empty()) return next(context);
+    return threads;
+}
+
+bool KernelSizes::has_hidden_reader(uint64_t inode, uint64_t writer) const {
+    return std::ranges::any_of(readers_of(inode, writer),
+                               [this](uint32_t thread) { return mount_.names.is_hidden(thread); });
+}
+
+void KernelSizes::await_readers(uint64_t inode, uint64_t writer, const Next& next, Context& context) {
+    // Afterwards, nobody has a page that was dropped before now.
+    const auto completed = resizes_.contains(inode) ? std::nullopt : std::optional(mount_.kernel.completed());
+    const Next settle = [this, inode, completed, drops = bounds_[inode].padding.drops, next](Context& turn) {
+        if (const auto found = bounds_.find(inode); found != bounds_.end() && found->second.padding.drops == drops)
+            found->second.padding.cached_until = completed;
+        next(turn);
+    };
+    const std::set<uint32_t> threads = readers_of(inode, writer);
+    if (threads.empty() || planted("size-grows-under-cached-page")) return settle(context);
+    if (!has_warned_of_hidden_readers_ && has_hidden_reader(inode, writer)) {
+        has_warned_of_hidden_readers_ = true;
+        context.warn(
+            "Files grow with a delay while programs outside the mount's PID namespace read them; run the mount in "
+            "their namespace",
+            {{"inode", inode}});
+    }
     pb::ForgetCached request;
     request.mutable_step()->set_kind(pb::InodeStep::AWAIT_READERS);
     request.mutable_step()->set_inode(inode);
     request.mutable_step()->mutable_threads()->Add(threads.begin(), threads.end());
-    const auto awaited = [next](const Message&, Context& turn) { next(turn); };
+    const auto awaited = [settle](const Message&, Context& turn) { settle(turn); };
     mount_.requests.ask_kernel(std::move(request), awaited, context, kNoTimeoutUs);
 }
 

@@ -105,8 +105,9 @@ bool MountWrites::try_write(const HeldWrite& write, Context& context) {
     if (!request.mapped()) {
         mount_.sizes.note_written_bytes(inode, request.offset(), view, appends);
         store(inode, context);
-        appends ? mount_.sizes.answer_append(call, inode, request.offset(), request.offset() + view.size(), context)
-                : mount_.sizes.answer_write(call, inode, request.offset() + view.size(), context);
+        const uint64_t end = request.offset() + view.size();
+        appends ? mount_.sizes.answer_append(call, request.handle(), request.offset(), end, context)
+                : mount_.sizes.answer_write(call, request.handle(), end, context);
         return true;
     }
     // No close(2) may follow, so munmap(2) and umount(2) have to wait. If the cluster is down, the bytes stay buffered.

@@ -218,7 +218,7 @@ void InodeSteps::work(pb::InodeStep::Kind kind) {
         ++pool.busy;
         if (job.step.ends_at_locked_page()) impatient_[&job] = name_in_proc;
         lock.unlock();
-        job.reply = may_wait ? carry_out(job.step) : unreachable_reply();
+        job.reply = may_wait ? carry_out(job) : unreachable_reply();
         lock.lock();
         --pool.busy;
         impatient_.erase(&job);
@@ -227,10 +227,11 @@ void InodeSteps::work(pb::InodeStep::Kind kind) {
     }
 }
 
-pb::KernelReply InodeSteps::carry_out(const pb::InodeStep& step) const {
+pb::KernelReply InodeSteps::carry_out(const Job& job) const {
+    const pb::InodeStep& step = job.step;
     pb::KernelReply reply;
     if (step.kind() == pb::InodeStep::AWAIT_READERS) {
-        await_preempted_threads({step.threads().begin(), step.threads().end()});
+        await_preempted_threads({step.threads().begin(), step.threads().end()}, job.since);
         return reply;
     }
     if (step.kind() == pb::InodeStep::DROP_PAGES) {

@@ -5,6 +5,7 @@
 #include <sys/types.h>
 
 #include <array>
+#include <chrono>
 #include <deque>
 #include <functional>
 #include <set>
@@ -45,6 +46,7 @@ class InodeSteps {
         Done done;
         pb::KernelReply reply;
         int blocked_polls = 0;
+        std::chrono::steady_clock::time_point since = std::chrono::steady_clock::now();
     };
     struct Pool {
         std::deque<Job> jobs;
@@ -57,7 +59,7 @@ class InodeSteps {
     static void on_poll(int descriptor, short events, void* self);
     void add_thread(pb::InodeStep::Kind kind) REQUIRES(mutex_);
     void work(pb::InodeStep::Kind kind);
-    pb::KernelReply carry_out(const pb::InodeStep& step) const;
+    pb::KernelReply carry_out(const Job& job) const;
     int open_inode(const pb::InodeStep& step) const;
     std::string path_by_number(const pb::InodeStep& step) const;
 

@@ -32,6 +32,8 @@ constexpr uint64_t kNoAppendFlag = 0x20;  // RWF_NOAPPEND, which older headers l
 constexpr std::chrono::seconds kPreemptedWaitMax(5);
 constexpr std::chrono::microseconds kPreemptedPause(50);
 constexpr std::chrono::microseconds kPreemptedPauseMax(5'000);
+// Two periods of a cgroup's CPU limit. A thread at nice 19 waits about as long behind each ordinary one.
+constexpr std::chrono::milliseconds kHiddenThreadTurn(200);
 // Interrupts count as a thread's CPU time, so this is far more than the instructions in question take.
 constexpr uint64_t kProgressCpuNs = 500'000;
 
@@ -128,6 +130,16 @@ Scheduling scheduling_of(pid_t thread) {
     return found;
 }
 
+// /proc/loadavg counts the runnable threads of all namespaces: "0.50 0.40 0.30 3/812 4711".
+std::chrono::milliseconds delay_of_hidden_threads() {
+    double average = 0;
+    long runnable = 0;
+    std::ifstream("/proc/loadavg") >> average >> average >> average >> runnable;
+    const long cpus = std::max(sysconf(_SC_NPROCESSORS_ONLN), 1L);
+    const long turns = std::max((runnable - 1 + cpus - 1) / cpus, 1L);  // Without this thread, rounded up.
+    return std::min<std::chrono::milliseconds>(turns * kHiddenThreadTurn, kPreemptedWaitMax);
+}
+
 }  // namespace
 
 bool overrides_append(pid_t thread) {
@@ -184,20 +196,25 @@ pb::ThreadState state_of(pid_t thread) {
     return state;
 }
 
-void await_preempted_threads(const std::vector<pid_t>& threads) {
+void await_preempted_threads(const std::vector<pid_t>& threads, std::chrono::steady_clock::time_point since) {
     std::map<pid_t, Scheduling> runnable;
+    bool has_hidden = false;
     for (const pid_t thread : threads) {
-        if (!is_in_proc(thread)) continue;
-        if (const Scheduling found = scheduling_of(thread); found.state == 'R' && found.cpu_ns)
+        const Scheduling found = is_in_proc(thread) ? scheduling_of(thread) : Scheduling();
+        if (found.state == 'R' && found.cpu_ns) {
             runnable.emplace(thread, found);
+        } else if (found.state == 'R' || found.state == 0) {
+            has_hidden = has_hidden || thread == 0 || kill(thread, 0) == 0 || errno != ESRCH;
+        }
     }
+    const auto deadline = std::chrono::steady_clock::now() + kPreemptedWaitMax;
+    if (has_hidden) std::this_thread::sleep_until(since + delay_of_hidden_threads());
     const auto has_moved_on = [](const auto& entry) {
         const auto& [thread, before] = entry;
         const Scheduling now = scheduling_of(thread);
         return now.state != 'R' || now.sleeps != before.sleeps || !now.cpu_ns ||
                *now.cpu_ns >= before.cpu_ns.value_or(0) + kProgressCpuNs;
     };
-    const auto deadline = std::chrono::steady_clock::now() + kPreemptedWaitMax;
     for (auto pause = kPreemptedPause; !runnable.empty() && std::chrono::steady_clock::now() < deadline;
          pause = std::min(pause * 3 / 2, kPreemptedPauseMax)) {
         std::this_thread::sleep_for(pause);

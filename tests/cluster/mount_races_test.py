@@ -16,17 +16,22 @@ from mount_test import FORK, MountTest, checked
 LINE = b"y" * 19 + b"\n"
 
 
-class Races(MountTest):
+class TwoMounts(MountTest):
     def setUp(self):
         self.nodes = self.cluster(size=1).start()
         self.nodes.await_ready()
-        self.here, self.there = (f"{self.mount(self.nodes, name, '--timeout=60s')}/log" for name in ("here", "there"))
+        self.here, self.there = f"{self.mount_here()}/log", f"{self.mount(self.nodes, 'there', '--timeout=60s')}/log"
+
+    def mount_here(self):
+        return self.mount(self.nodes, "here", "--timeout=60s")
 
     def opened(self, path, flags):
         descriptor = os.open(path, flags)
         self.addCleanup(os.close, descriptor)
         return descriptor
 
+
+class Readers(TwoMounts):
     def grow_under_preempted_readers(self, grow):
         """Readers keep reading the cached last page, and lose their CPU at a random instruction while `grow` runs."""
         put(self.there, LINE)
@@ -99,8 +104,26 @@ class Races(MountTest):
 
         self.grow_under_preempted_readers(rewrite_and_extend)
 
+
+class HiddenReaders(Readers):
+    """The mount has a PID namespace of its own, as in a container."""
+
+    def mount_here(self):
+        return self.mount_in_container(self.nodes, "here")
+
+    def test_a_reader_does_not_make_each_append_wait(self):
+        put(self.here, LINE)
+        reader, log = self.opened(self.here, os.O_RDONLY), self.opened(self.here, os.O_WRONLY | os.O_APPEND)
+        for number in range(100):
+            self.assertEqual(os.read(reader, 100), LINE)
+            os.write(log, LINE)
+            # An append that has waited for its reader instead is still buffered.
+            self.assertEqual(os.stat(self.there).st_size, (number + 2) * len(LINE))
+
+
+class Races(TwoMounts):
     def find_moved_directories(self, change):
-        """Another client moves directories out of `old`, while a program here keeps calling `change`."""
+        """Another client moves directories out of `old`, while a program here keeps calling `change`. Half are open."""
         here, there = os.path.dirname(self.here), os.path.dirname(self.there)
         for name in "old", "new":
             os.mkdir(f"{there}/{name}")
@@ -117,8 +140,11 @@ class Races(MountTest):
                     os.mkdir(f"{there}/old/job-{number}")
                     put(f"{there}/old/job-{number}/result", LINE)
                     os.stat(f"{here}/old/job-{number}/result")
+                    kept = self.opened(f"{here}/old/job-{number}", os.O_RDONLY) if number % 2 else None
                     os.rename(f"{there}/old/job-{number}", f"{there}/new/job-{number}")
                     self.assertEqual(get(f"{here}/new/job-{number}/result"), LINE)
+                    if kept is not None:
+                        self.assertEqual(os.readlink(f"/proc/self/fd/{kept}"), f"{here}/new/job-{number}")
             finally:
                 done.set()
             changer.result()

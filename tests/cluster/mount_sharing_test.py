@@ -99,19 +99,8 @@ class Sharing(MountTest):
             for reader in readers:
                 reader.result()
 
-    def contained_mount(self):
-        contained = f"{self.nodes.folder}/contained"  # It sees no caller's descriptors.
-        os.mkdir(contained)
-        process = spawn(["unshare", "--pid", "--fork", "--kill-child", SANDSTORE, "mount", "-f", "--timeout=60s",
-                         self.nodes.servers(), contained], stdout=subprocess.DEVNULL)
-        self.addCleanup(process.wait)
-        self.addCleanup(process.kill)
-        self.addCleanup(run, ["umount", "-l", "-c", contained])
-        wait_until("it is mounted", lambda: os.path.ismount(contained))
-        return contained
-
     def test_readers_get_no_zeros_and_no_errors(self):
-        for number, reading in enumerate((self.two, self.one, self.contained_mount())):
+        for number, reading in enumerate((self.two, self.one, self.mount_in_container(self.nodes))):
             with self.subTest(reading):
                 self.resize_under_readers(f"{self.one}/{number}", f"{reading}/{number}")
 
@@ -153,7 +142,7 @@ class Sharing(MountTest):
 
     def test_a_changing_file_stays_readable_while_readers_come_and_go(self):
         self.change_under_visitors(self.two, "log")
-        self.change_under_visitors(self.contained_mount(), "other")
+        self.change_under_visitors(self.mount_in_container(self.nodes), "other")
 
     def rotate_a_log(self, mount, name, renames):
         """Programs on `mount` append to a log and read its end, while another client keeps truncating it."""
@@ -221,7 +210,7 @@ class Sharing(MountTest):
         self.rotate_a_log(self.two, "log", renames=False)
 
     def test_a_mount_in_a_container_finds_a_renamed_file(self):
-        self.rotate_a_log(contained := self.contained_mount(), "log", renames=True)
+        self.rotate_a_log(contained := self.mount_in_container(self.nodes), "log", renames=True)
         self.assertFalse(os.path.exists(f"{contained}/.sandstore-inode-{os.stat(f'{self.one}/log.1').st_ino}"))
 
     def test_handles_and_offsets_outlast_a_mount(self):
@@ -304,7 +293,7 @@ class Sharing(MountTest):
         os.makedirs(f"{self.one}/a/b/c")
         for number in range(50):
             put(f"{self.one}/a/b/c/{number}", b"content")
-        top = f"{self.contained_mount()}/a/b/c"
+        top = f"{self.mount_in_container(self.nodes)}/a/b/c"
 
         def queries_to_read():
             before = self.queries()

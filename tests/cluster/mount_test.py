@@ -89,6 +89,18 @@ class MountTest(ClusterTest):
         self.addCleanup(unmount, directory)
         return directory
 
+    def mount_in_container(self, cluster, name="contained"):
+        """The mount sees neither its callers nor their descriptors."""
+        directory = os.path.join(cluster.folder, name)
+        os.mkdir(directory)
+        process = spawn(["unshare", "--pid", "--fork", "--kill-child", SANDSTORE, "mount", "-f", "--timeout=60s",
+                         cluster.servers(), directory], stdout=subprocess.DEVNULL)
+        self.addCleanup(process.wait)
+        self.addCleanup(process.kill)
+        self.addCleanup(run, ["umount", "-l", "-c", directory])
+        wait_until("it is mounted", lambda: os.path.ismount(directory))
+        return directory
+
     def hand_over_ten_times(self, cluster, directory, progress, *options):
         for _ in range(10):
             before = progress()

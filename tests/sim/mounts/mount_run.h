@@ -53,6 +53,7 @@ class MountRun {
     void appended_under_slow_reader();
     void extended_under_slow_reader();
     void grown_under_slow_reader();
+    void appended_beside_hidden_reader();
     void busy_reader();  // It needs run_without_faults().
     void growing_under_visitors();
     void grown_beside_appender();  // This and the next four need run_without_faults().

@@ -98,6 +98,40 @@ void MountRun::grown_under_slow_reader() {
     });
 }
 
+// Run it with a seed whose second mount cannot see threads.
+void MountRun::appended_beside_hidden_reader() {
+    SimRuntime& runtime = cluster_.runtime();
+    const std::string path = new_name();
+    std::string content = "first";
+    put(*one_, path, content);
+    const File reader = must_open(*two_, path, 0);
+    const File log = must_open(*two_, path, SimKernel::kWrite | SimKernel::kAppend);
+    runtime.run_for(kSecond);
+    const uint64_t began_us = runtime.now_us();
+    for (int i = 0; i < 10; ++i) {
+        require(two_->read(reader).bytes == content, "a reader missed an append");
+        require_ok(two_->write(log, 0, "own"), "append");
+        content += "own";
+    }
+    require(runtime.now_us() - began_us < 2 * kSecond, "each append waited for a hidden reader");
+    const uint64_t last_page = content.size() / SimKernel::kPageBytes;
+    two_->begin_slow_read(reader, last_page, true, kSecond / 6);
+    // This append races with the mount's own.
+    pb::ClientWrite other;
+    other.mutable_at()->set_path(path);
+    other.set_append(true);
+    cluster_.ask("client-3", message_of(other, Payload(std::string("other"))), 10 * kSecond, [](const Message&) {});
+    require_ok(two_->write(log, 0, "own"), "append");
+    const std::string seen = two_->end_slow_read();
+    runtime.run_for(kSecond);
+    files_[path] = two_->read(reader).bytes;
+    require(files_[path] == content + "otherown" || files_[path] == content + "ownother", "an append is lost");
+    require(files_[path].substr(last_page * SimKernel::kPageBytes).starts_with(seen),
+            "a slow reader got an append at the wrong offset");
+    two_->close(log);
+    two_->close(reader);
+}
+
 // A reader that computes after its read never sleeps, and makes no further call.
 void MountRun::busy_reader() {
     SimRuntime& runtime = cluster_.runtime();

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <set>
 #include <string>
 
 #include "runtime/features/mounts.h"
@@ -46,6 +47,25 @@ TEST(SimMounts, a_slow_reader_sees_no_padding_unless_a_bug_is_injected) {
             EXPECT_EQ(MountRun(1).run(kScenariosPerSeed, scenario), "a slow reader got zeros that nobody wrote") << bug;
         }
         planted_fault.clear();
+    }
+}
+
+TEST(SimMounts, a_hidden_reader_sees_no_padding_unless_a_bug_is_injected) {
+    constexpr uint64_t kHidingSeed = 6;  // Its second mount cannot see threads, as with each seventh seed.
+    const auto appended = &MountRun::appended_beside_hidden_reader;
+    std::set<std::string> with_bug;
+    for (uint64_t seed = kHidingSeed; seed < 70; seed += 7) {
+        EXPECT_EQ(MountRun(seed).run_without_faults(appended), "") << "seed " << seed;
+        planted_fault = "unconfirmed-append-kept";
+        with_bug.insert(MountRun(seed).run_without_faults(appended));
+        planted_fault.clear();
+    }
+    EXPECT_TRUE(with_bug.contains("a slow reader got an append at the wrong offset"));
+    for (const auto scenario : {&MountRun::appended_under_slow_reader, &MountRun::grown_under_slow_reader}) {
+        planted_fault = "size-grows-under-hidden-reader";
+        EXPECT_EQ(MountRun(kHidingSeed).run(kScenariosPerSeed, scenario), "a slow reader got zeros that nobody wrote");
+        planted_fault.clear();
+        EXPECT_EQ(MountRun(kHidingSeed).run(kScenariosPerSeed, scenario), "");
     }
 }
 

@@ -85,7 +85,7 @@ class SimKernel final : public Port {
     void begin_read_at_end(const File& file, std::function<void(uint64_t size)> done);
     // Opens the file once more without a lookup, and closes it. `done` gets the kernel's size in between.
     void begin_reopen(const File& file, std::function<void(uint64_t size)> done);
-    // The thread continues after `delay_us`. That is at once if the mount cannot see threads, and so cannot wait.
+    // The thread continues after `delay_us`. If the mount cannot see threads, that is within the time that it waits.
     void begin_slow_read(const File& file, uint64_t page, bool was_cached, uint64_t delay_us);
     std::string end_slow_read();  // Waits for it, and returns its bytes.
 

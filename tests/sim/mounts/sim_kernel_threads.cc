@@ -7,6 +7,12 @@
 
 namespace sandstore {
 
+namespace {
+
+constexpr uint64_t kHiddenThreadWaitUs = 200'000;
+
+}  // namespace
+
 void SimKernel::probe_threads(const Message& request) {
     pb::KernelReply reply;
     for (const uint32_t thread : request->forget_cached().probed_threads()) {
@@ -63,6 +69,7 @@ void SimKernel::begin_reopen(const File& file, std::function<void(uint64_t size)
 
 // A thread that has filled its page may be blocked, and the step does not wait for such threads.
 void SimKernel::await_slow_read(std::function<void()> done) {
+    if (!shows_threads_) return cluster_.runtime().schedule(kHiddenThreadWaitUs, std::move(done), id_);
     if (!slow_read_.was_cached || slow_read_.copied) return done();
     cluster_.runtime().schedule(
         5000, [this, done = std::move(done)] { await_slow_read(done); }, id_);
@@ -81,7 +88,7 @@ void SimKernel::begin_slow_read(const File& file, uint64_t page, bool was_cached
             const std::string& bytes = inodes_.at(file.inode).pages[page];
             slow_read_ = {.inode = file.inode, .page = page, .was_cached = was_cached, .bytes = bytes};
             storing_.insert(thread);
-            shows_threads_ ? cluster_.runtime().schedule(delay_us, copy, id_) : copy();
+            cluster_.runtime().schedule(shows_threads_ ? delay_us : delay_us % kHiddenThreadWaitUs, copy, id_);
             done(reply);
         };
         begin_fill(file, page, filled, filler);
