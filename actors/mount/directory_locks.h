@@ -1,8 +1,9 @@
-// Keeps programs out of the kernel's directory locks for a moment (rule 1 of kernel_moves.h).
+// Keeps programs out of the locks that the kernel needs to move a directory's entry (rule 1 of kernel_moves.h).
 //
 // A program that keeps changing names holds these locks almost all the time, because the kernel has cached all that it
-// needs in between. So during a pause, the reply to each change drops the attributes of its directories. The thread's
-// next path needs them to check permissions, before it takes any lock, and that request is held.
+// needs in between. So during a pause, the reply to each such change closes its directories: the kernel may not cache
+// their attributes. The thread's next path needs them to check permissions, before it takes any lock, and that request
+// is held. Other threads are not held, because they may be asking under a lock.
 #pragma once
 
 #include <cstdint>
@@ -20,31 +21,44 @@ class DirectoryLocks : public MountPart {
     using MountPart::MountPart;
 
     void note_call(const pb::KernelCall& request);
-    void note_answer(const Call& call, Context& context);  // Before the reply is sent.
-    // Returns true if a reply with a directory's attributes must not be sent. The call is then served again.
+    void prepare_reply(const Call& call, pb::KernelReply* reply, Context& context);  // Every reply passes here.
+    // Returns true if a reply with this directory's attributes must not be sent. The call is then served again.
     // `asked` is the name that it looks up, or the directory without a name.
-    bool holds(const Call& call, const EntryName& asked);
+    bool holds(const Call& call, const EntryName& asked, uint64_t directory);
 
-    // Pauses can overlap. Each needs an end_pause().
-    void begin_pause() { ++pauses_; }
-    void end_pause(Context& context);
-    // Runs `next` when the other threads that change names are held or have stopped, or after a limited time.
-    void after_changes(const Call& call, const Next& next, Context& context, uint64_t waited_us = 0);
+    // These two are about the locks for a move out of `parent`.
+    bool has_change_in_flight(uint64_t parent) const;
+    bool has_rival(uint32_t mover, uint64_t parent, const Context& context) const;  // Another thread may have one.
+    // Asks /proc which rivals have stopped. has_rival() reflects that after the next calls have been read.
+    void probe_rivals(uint32_t mover, uint64_t parent, Context& context);
 
-    bool is_idle() const { return pauses_ == 0; }
+    // A thread has at most one pause, and is not held during it. Ending a pause that has not begun does nothing.
+    void begin_pause(uint32_t mover, uint64_t parent);
+    void end_pause(uint32_t mover, Context& context);
+
+    bool is_idle() const { return pauses_.empty(); }
 
  private:
+    // The directories whose names a call changes. They differ only for a rename.
+    struct Change {
+        bool blocks_move(uint64_t parent) const { return from != to || from == parent; }
+
+        uint64_t from = 0;
+        uint64_t to = 0;
+    };
     struct Changer {
-        uint64_t changed_us = 0;   // When its last change was answered,
-        uint64_t answered_us = 0;  // and its last call of any kind.
+        Change change;             // Its last one,
+        uint64_t changed_us = 0;   // and when that was answered.
+        bool has_stopped = false;  // A probe has found it asleep or gone, and it has made no call since.
     };
 
-    bool may_hold_lock(uint32_t thread, const Changer& changer, const Context& context) const;
+    std::vector<uint32_t> rivals_of(uint32_t mover, uint64_t parent, const Context& context) const;
 
-    std::map<uint64_t, std::vector<EntryName>> changes_;  // The names that unanswered calls change, by call.
-    std::map<uint32_t, Changer> changers_;                // By thread.
-    uint32_t pauses_ = 0;
-    std::set<uint32_t> threads_;                    // That have ended a change during the pause.
+    std::map<uint64_t, Change> changes_;            // Without an answer, by call.
+    std::map<uint32_t, Changer> changers_;          // By thread.
+    std::map<uint32_t, uint64_t> pauses_;           // The old parents, by the moving thread.
+    std::set<uint64_t> closed_;                     // Directories.
+    std::set<uint32_t> outside_;                    // The threads whose changes have closed them.
     std::vector<std::pair<Call, EntryName>> held_;  // Their requests.
 };
 

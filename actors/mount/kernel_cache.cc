@@ -153,9 +153,9 @@ const EntryName& KernelCache::last_name_of(uint64_t inode) const {
     return found == nodes_.end() ? kNameless : found->second.last_name;
 }
 
-std::optional<EntryName> KernelCache::take_former_name(uint64_t directory) {
-    auto found = former_names_.extract(directory);
-    return found ? std::optional(std::move(found.mapped())) : std::nullopt;
+std::optional<EntryName> KernelCache::former_name_of(uint64_t directory) const {
+    const auto found = former_names_.find(directory);
+    return found != former_names_.end() ? std::optional(found->second) : std::nullopt;
 }
 
 bool KernelCache::has_permissions_of(const pb::Attributes& attributes) const {

@@ -64,8 +64,9 @@ class KernelCache {
     std::string path_of(uint64_t inode) const;       // From the root, by cached entries. Empty if there is none.
     // The name under which the kernel last found the inode, even if that entry was invalidated since. May be empty.
     const EntryName& last_name_of(uint64_t inode) const;
-    // If the kernel was given the directory below another parent since the last call, returns its name before that.
-    std::optional<EntryName> take_former_name(uint64_t directory);
+    // If the kernel was given the directory below another parent, its name before that. The move may have failed.
+    std::optional<EntryName> former_name_of(uint64_t directory) const;
+    void forget_former_name(uint64_t directory) { former_names_.erase(directory); }
     bool has_permissions_of(const pb::Attributes& attributes) const;  // It was last given this mode and owner.
     // The type, mode and owner that the kernel was last given. Nothing if the inode is not known.
     std::optional<pb::Attributes> last_attributes(uint64_t inode) const;
@@ -144,7 +145,7 @@ class KernelCache {
     pb::KernelTraits traits_;
     std::map<uint64_t, Node> nodes_;
     Entries entries_;
-    std::map<uint64_t, EntryName> former_names_;  // Of some of nodes_; see take_former_name().
+    std::map<uint64_t, EntryName> former_names_;  // Of some of nodes_; see former_name_of().
     std::deque<Invalidation> queue_;
     std::set<uint64_t> postponed_;
     // The numbers of the last invalidation in each stage. completed_ <= sent_ <= queued_ = sent_ + queue_.size().

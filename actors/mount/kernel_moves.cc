@@ -1,6 +1,5 @@
 #include "actors/mount/kernel_moves.h"
 
-#include <memory>
 #include <optional>
 #include <utility>
 
@@ -10,11 +9,13 @@ namespace sandstore {
 
 namespace {
 
-// Dropping an entry needs the lock of its directory, which the held call may have.
-constexpr uint64_t kOldEntryWaitUs = 1'000'000;
+// A rival, and with it the drop of the old entry, may be waiting for a lock of the held call.
+constexpr uint64_t kRivalsWaitMaxUs = 100'000;
+constexpr uint64_t kRivalsPollUs = 200;
+constexpr uint64_t kRivalChangesWaitMaxUs = 500'000;  // While the cluster is working on a rival's change.
+constexpr uint64_t kAttemptMaxUs = 100'000;           // A busy thread is never seen to have ended its move.
 constexpr uint64_t kMoverProbeUs = 2'000;
 constexpr uint64_t kMoverWaitMaxUs = 1'000'000;
-constexpr uint64_t kRivalsWaitMaxUs = 100'000;  // A busy thread is never seen to have ended its move.
 // The requests from before the move may still be unread when it has ended.
 constexpr uint64_t kUnreadRequestsUs = 5'000;
 
@@ -26,36 +27,80 @@ bool KernelMoves::refuses(const Call& call, const EntryName& name) {
 }
 
 bool KernelMoves::holds_entry(const Call& call, const EntryName& name, uint64_t directory, Context& context) {
-    if (const std::optional<EntryName> former = mount_.kernel.take_former_name(directory)) {
-        mount_.kernel.drop_entry(*former);
-        mount_.calls.stall(call, context);
-        mount_.directory_locks.begin_pause();
-        const Next resume = [this, call, name, is_waiting = std::make_shared<bool>(true)](Context& turn) {
-            if (std::exchange(*is_waiting, false)) serve_without_rivals(call, name, turn);
-        };
-        mount_.requests.after(kOldEntryWaitUs, resume, context);
-        mount_.watch.after_queued(resume, context);
-        return true;
-    }
     const EntryName& last = mount_.kernel.last_name_of(directory);
+    const bool is_new_parent = last.first != 0 && last.first != name.first;
+    if (const std::optional<EntryName> former = is_new_parent ? last : mount_.kernel.former_name_of(directory)) {
+        const bool is_repeated = !is_new_parent && attempts_.contains({call.thread, directory});
+        attempts_[{call.thread, directory}] = call.number;
+        if (call.thread != 0 && mount_.directory_locks.has_rival(call.thread, former->first, context))
+            mount_.directory_locks.begin_pause(call.thread, former->first);
+        if (is_repeated) {
+            mount_.kernel.forget_former_name(directory);
+            mount_.kernel.drop_entry(*former);
+            mount_.watch.send_invalidations(context);
+            mount_.calls.stall(call, context);
+            const Repetition held{.call = call,
+                                  .name = name,
+                                  .directory = directory,
+                                  .old_parent = former->first,
+                                  .drop = mount_.kernel.queued()};
+            await_rivals(held, context.now_us(), context);
+            return true;
+        }
+        // A repetition holds the new parent's lock, so it should not have to wait for this.
+        mount_.directory_locks.probe_rivals(call.thread, former->first, context);
+        limit_attempt(call, directory, context);
+    }
     if (mount_.kernel.traits().has_unstable_names() && last.first == name.first && last.second != name.second) {
         moves_[name] = {.call = call.number, .threads = {call.thread}};
         const Next end = [this, name, number = call.number](Context&) {
             const auto found = moves_.find(name);
             if (found != moves_.end() && found->second.call == number) moves_.erase(found);
         };
-        await_move(call, kMoverWaitMaxUs, end, context);
+        const Next moved = [this, end](Context& turn) { mount_.requests.after(kUnreadRequestsUs, end, turn); };
+        await_move(call, kMoverWaitMaxUs, moved, context);
     }
     return false;
 }
 
-void KernelMoves::serve_without_rivals(const Call& call, const EntryName& name, Context& context) {
-    const Next serve = [this, call, name](Context& turn) {
-        mount_.names.serve_again(call, name, turn);
-        await_move(
-            call, kRivalsWaitMaxUs, [this](Context& last) { mount_.directory_locks.end_pause(last); }, turn);
+void KernelMoves::limit_attempt(const Call& call, uint64_t directory, Context& context) {
+    const Attempt attempt(call.thread, directory);
+    const Next end = [this, attempt, number = call.number](Context& turn) {
+        const auto found = attempts_.find(attempt);
+        if (found != attempts_.end() && found->second == number) end_attempt(attempt, turn);
     };
-    mount_.directory_locks.after_changes(call, serve, context);
+    await_move(call, kAttemptMaxUs, end, context);
+}
+
+void KernelMoves::end_attempt(const Attempt& attempt, Context& context) {
+    attempts_.erase(attempt);
+    mount_.directory_locks.end_pause(attempt.first, context);
+}
+
+// A repeated path makes only queries, and none about the directory itself.
+void KernelMoves::note_call(const pb::KernelCall& request, Context& context) {
+    const auto found = attempts_.lower_bound({request.thread(), 0});
+    if (request.thread() == 0 || found == attempts_.end() || found->first.first != request.thread()) return;
+    const Attempt attempt = found->first;
+    const bool has_arrived =
+        request.question().stat().at().inode() == attempt.second || request.open().inode() == attempt.second;
+    if (has_arrived) mount_.kernel.forget_former_name(attempt.second);
+    if (has_arrived || !request.has_question()) end_attempt(attempt, context);
+}
+
+void KernelMoves::await_rivals(const Repetition& held, uint64_t progress_us, Context& context) {
+    DirectoryLocks& locks = mount_.directory_locks;
+    const uint64_t now_us = context.now_us();
+    if (locks.has_change_in_flight(held.old_parent)) progress_us = now_us;
+    const bool is_ready =
+        mount_.kernel.completed() >= held.drop && !locks.has_rival(held.call.thread, held.old_parent, context);
+    if (is_ready || now_us >= std::min(progress_us + kRivalsWaitMaxUs, held.call.since_us + kRivalChangesWaitMaxUs)) {
+        mount_.names.serve_again(held.call, held.name, context);
+        return limit_attempt(held.call, held.directory, context);
+    }
+    locks.probe_rivals(held.call.thread, held.old_parent, context);
+    mount_.requests.after(
+        kRivalsPollUs, [this, held, progress_us](Context& turn) { await_rivals(held, progress_us, turn); }, context);
 }
 
 // The thread moves the entry when it stores the reply, so the move is over once it sleeps or has ended.
@@ -63,7 +108,7 @@ void KernelMoves::await_move(const Call& call, uint64_t limit_us, const Next& en
     const Then probed = [this, call, limit_us, end](const Message& reply, Context& turn) {
         const auto& threads = reply->kernel_reply().threads();
         const bool is_over = !threads.empty() && threads[0].activity() == pb::ThreadState::IDLE;
-        if (is_over || limit_us <= kMoverProbeUs) return mount_.requests.after(kUnreadRequestsUs, end, turn);
+        if (is_over || limit_us <= kMoverProbeUs) return end(turn);
         await_move(call, limit_us - kMoverProbeUs, end, turn);
     };
     const Next probe = [this, thread = call.thread, probed](Context& turn) {

@@ -3,20 +3,21 @@
 // A directory has one entry in the kernel, which moves when a lookup finds the directory under another name.
 //
 // 1. A move to another parent needs the lock of the old parent and that of all renames between directories. If either
-//    is taken, the kernel repeats the path once and then fails with ESTALE. So the second lookup first drops the old
-//    entry, if there still is one. An entry that is in use survives that, so the lookup also keeps other programs out
-//    of these locks (DirectoryLocks).
+//    is taken, the kernel repeats the path once and then fails with ESTALE. So while a thread tries the move, other
+//    programs are kept from taking these locks again (DirectoryLocks). Its repeated lookup waits until they are free,
+//    and also drops the old entry. Unless that is in use, the move then needs no lock.
 // 2. Before Linux 6.14, the request that revalidates an entry refers to the entry's name, which is copied only when the
 //    mount reads the request. After a move within a parent, a path through the old name can thus ask for the new one,
 //    and succeed. So until the move is over, each thread's first lookup of the new name gets ESTALE. The kernel then
 //    looks up the name that the path really has.
 //
-// Both remedies detach the mounts below the directory, so they apply only to lookups that meet a move.
+// The drop and ESTALE detach the mounts below the directory, so they apply only to lookups that meet a move.
 #pragma once
 
 #include <cstdint>
 #include <map>
 #include <set>
+#include <utility>
 
 #include "actors/mount/mount_part.h"
 
@@ -26,13 +27,14 @@ class KernelMoves : public MountPart {
  public:
     using MountPart::MountPart;
 
+    void note_call(const pb::KernelCall& request, Context& context);  // It may show that its thread's attempt is over.
     // Rule 2. Returns true if the lookup that has just arrived has to get ESTALE.
     bool refuses(const Call& call, const EntryName& name);
     // Call this before a lookup's reply gives the kernel a directory. Returns true if the reply must not be sent, by
     // rule 1. The call is then served again.
     bool holds_entry(const Call& call, const EntryName& name, uint64_t directory, Context& context);
 
-    bool is_idle() const { return moves_.empty(); }
+    bool is_idle() const { return moves_.empty() && attempts_.empty(); }
 
  private:
     // A move within a parent.
@@ -41,11 +43,24 @@ class KernelMoves : public MountPart {
         std::set<uint32_t> threads;  // That of the lookup, and those that have been refused.
     };
 
-    void serve_without_rivals(const Call& call, const EntryName& name, Context& context);
+    using Attempt = std::pair<uint32_t, uint64_t>;  // Of a move to another parent: the thread and the directory.
+    // The repeated lookup of an attempt, while it is held.
+    struct Repetition {
+        Call call;
+        EntryName name;
+        uint64_t directory = 0;
+        uint64_t old_parent = 0;
+        uint64_t drop = 0;  // The number of the old entry's invalidation.
+    };
+
+    void limit_attempt(const Call& call, uint64_t directory, Context& context);
+    void end_attempt(const Attempt& attempt, Context& context);
+    void await_rivals(const Repetition& held, uint64_t progress_us, Context& context);
     // Runs `end` when the call's move is over, or after `limit_us`.
     void await_move(const Call& call, uint64_t limit_us, const Next& end, Context& context);
 
-    std::map<EntryName, Move> moves_;  // By the new name.
+    std::map<EntryName, Move> moves_;       // By the new name.
+    std::map<Attempt, uint64_t> attempts_;  // Their latest lookups.
 };
 
 }  // namespace sandstore

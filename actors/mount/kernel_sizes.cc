@@ -602,7 +602,7 @@ void KernelSizes::restore(const SavedState& state) {
         if (saved.has_coming_write()) bounds.coming_write = saved.coming_write();
         if (saved.has_unseen()) bounds.unseen = saved.unseen();
         bounds.is_truncated = saved.is_truncated();
-        bounds.padding.replies = 1;  // The earlier process may have sent any.
+        bounds.padding.last_reply = ++padding_events_;  // The earlier process may have sent any.
     }
 }
 

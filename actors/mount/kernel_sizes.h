@@ -35,6 +35,8 @@
 //    other threads of their processes are left out, because there can be hundreds, and some may get no CPU time.
 //    For a thread that /proc does not show, the step waits for a time that depends on the machine's load. So that an
 //    append need not wait that long, it keeps the page, and waits until the cluster has stored it at the same offset.
+//    The wait begins as soon as an invalidation has dropped the page. Hidden threads are told apart by their
+//    descriptors, so there is no wait for one with which a call other than a read has been made since.
 //
 // The kernel ignores a reply that overlaps a write, and the caller then reads up to the kernel's size. The write may go
 // by an outdated size, and raises it only when its thread runs again. So:
@@ -75,7 +77,8 @@ class KernelSizes : public MountPart {
     void note_written_bytes(uint64_t inode, uint64_t offset, std::string_view bytes, bool appends);  // Includes that.
     // The kernel asks for security.capability before each write, when it has chosen the offset.
     void note_coming_write(uint64_t inode);
-    void note_call(const Call& call);         // It may show that its thread has moved on (rule 8).
+    void note_call(const Call& call);  // It may show that its thread has moved on (rule 8).
+    void note_invalidation(uint64_t inode, uint64_t kept_bytes, Context& context);  // When it has been queued.
     void note_dropped_pages(uint64_t inode);  // By something other than an invalidation.
     void begin_truncation(uint64_t inode);
     void end_truncation(uint64_t inode, std::optional<uint64_t> size, Context& context);  // No size: it has failed.
@@ -122,13 +125,18 @@ class KernelSizes : public MountPart {
  private:
     // The short replies whose padded page a reader may still hold (rule 8).
     struct Padding {
-        bool is_pending() const { return replies != retired; }
+        bool is_pending() const { return last_reply > retired; }
 
-        uint64_t replies = 0;
-        uint64_t retired = 0;  // The pages of this many are gone, and no reader has them.
+        // Replies and drops are numbered by padding_events_.
+        uint64_t last_reply = 0;
+        uint64_t retired = 0;      // No reader has the padding of the replies up to this one.
+        uint64_t invalidated = 0;  // An invalidation has been queued for those up to this one.
+        uint64_t last_drop = 0;    // See note_dropped_pages().
+        uint64_t lowest_end = 0;   // Of the pending replies.
         // The page is still cached unless the inode has an invalidation with a higher number. Nothing: that is unknown.
         std::optional<uint64_t> cached_until;
-        uint64_t drops = 0;  // Calls of note_dropped_pages().
+        // Set if an invalidation has dropped all their pages: the handles that have been in a call since.
+        std::optional<std::set<uint64_t>> idle_handles;
     };
     // The kernel applies a reply when the calling thread runs again, and ignores one that was overtaken.
     struct Bounds {
@@ -272,7 +280,8 @@ class KernelSizes : public MountPart {
     bool has_cached_padding(uint64_t inode) const;  // There is a padded page, and the mount has not dropped it.
     // Runs `next` when each reader has either the cached last page or none.
     void after_stale_padding(uint64_t inode, uint64_t writer, const Next& next, Context& context);
-    std::set<uint32_t> readers_of(uint64_t inode, uint64_t writer) const;
+    // Without the hidden threads of the `idle` handles.
+    std::set<uint32_t> readers_of(uint64_t inode, const std::set<uint64_t>& idle) const;
     bool has_hidden_reader(uint64_t inode, uint64_t writer) const;
     void await_readers(uint64_t inode, uint64_t writer, const Next& next, Context& context);
     static bool has_taken_size(const pb::ThreadState& state, PaddedRead* read, const Context& context);
@@ -281,6 +290,7 @@ class KernelSizes : public MountPart {
     std::map<uint32_t, PaddedRead> padded_reads_;  // By thread.
     std::map<uint64_t, Resize> resizes_;
     uint64_t next_attempt_ = 1;
+    uint64_t padding_events_ = 0;
     bool has_warned_of_hidden_readers_ = false;
 };
 

@@ -51,14 +51,14 @@ void KernelSizes::answer_append(const Call& call, uint64_t handle, uint64_t offs
 // The kernel has copied the bytes into the readers' page. If they are stored elsewhere, the file is invalidated.
 void KernelSizes::confirm_append(const Append& append, const Next& answer, Context& context) {
     const auto resume = [this, append, answer, errors = mount_.files.at(append.inode).error.count,
-                         replies = bounds_[append.inode].padding.replies,
+                         reply = bounds_[append.inode].padding.last_reply,
                          is_waiting = std::make_shared<bool>(true)](bool is_stored, Context& turn) {
         if (!std::exchange(*is_waiting, false)) return;
         const bool is_in_place = is_stored && mount_.files.at(append.inode).error.count == errors &&
                                  has_cached_padding(append.inode) && !resizes_.contains(append.inode);
         if (!is_in_place && !planted("unconfirmed-append-kept")) return drop_appended_pages(append, answer, turn);
         Padding& padding = bounds_[append.inode].padding;
-        if (page_of(append.end) != page_of(append.offset)) padding.retired = std::max(padding.retired, replies);
+        if (page_of(append.end) != page_of(append.offset)) padding.retired = std::max(padding.retired, reply);
         answer(turn);
     };
     mount_.requests.after(

@@ -31,17 +31,46 @@ bool follows_reads(const MountCall& call) {
 
 void KernelSizes::note_call(const Call& call) {
     if (follows_reads(call)) padded_reads_.erase(call.thread);
+    const auto handle = mount_.files.handles().find(call.handle);
+    if (handle == mount_.files.handles().end()) return;
+    if (const auto found = bounds_.find(handle->second.inode); found != bounds_.end()) {
+        if (auto& idle = found->second.padding.idle_handles; idle && idle->size() < kAwaitedReadersMax)
+            idle->insert(call.handle);
+    }
+}
+
+// Otherwise a program that follows many files would wait for each in turn.
+void KernelSizes::note_invalidation(uint64_t inode, uint64_t kept_bytes, Context& context) {
+    const auto found = bounds_.find(inode);
+    if (found == bounds_.end()) return;
+    Padding& padding = found->second.padding;
+    if (!padding.is_pending() || padding.invalidated == padding.last_reply ||
+        page_of(kept_bytes) > page_of(padding.lowest_end) || !has_hidden_reader(inode, 0))
+        return;
+    padding.invalidated = padding.last_reply;
+    const Next retire = retire_padding(inode, 0, [](Context&) {});
+    const Next dropped = [this, inode, reply = padding.last_reply, retire](Context& turn) {
+        const auto bounds = bounds_.find(inode);
+        if (bounds == bounds_.end() || bounds->second.padding.invalidated != reply) return;
+        if (Padding& now = bounds->second.padding; now.last_reply == reply)
+            now.idle_handles = mount_.calls.handles_in_calls();
+        retire(turn);
+    };
+    mount_.watch.after_queued(dropped, context);
 }
 
 void KernelSizes::send_padded(uint64_t inode, const File::Read& read, Payload bytes, Context& context) {
     Padding& padding = bounds_[inode].padding;
     if (!padding.is_pending()) padding.cached_until = mount_.kernel.completed();
     if (resizes_.contains(inode)) note_dropped_pages(inode);  // A refresh drops all pages.
-    ++padding.replies;
+    const uint64_t end = read.offset + bytes.size();
+    padding.lowest_end = padding.is_pending() ? std::min(padding.lowest_end, end) : end;
+    padding.idle_handles.reset();
+    padding.last_reply = ++padding_events_;
     // Thread 0 is in another PID namespace. Read-ahead can be answered after its thread has moved on.
     const bool may_be_waiting = read.call.thread != 0 && !mount_.calls.has_later_call(read.call, follows_reads);
     if (may_be_waiting && padded_reads_[read.call.thread].call <= read.call.number)
-        padded_reads_[read.call.thread] = {.call = read.call.number, .inode = inode, .end = read.offset + bytes.size()};
+        padded_reads_[read.call.thread] = {.call = read.call.number, .inode = inode, .end = end};
     const auto call_of = [](const auto& padded) { return padded.second.call; };
     if (padded_reads_.size() > kPaddedReadsMax)
         padded_reads_.erase(std::ranges::min_element(padded_reads_, {}, call_of));
@@ -85,9 +114,9 @@ void KernelSizes::after_readers(uint64_t inode, uint64_t size, const Next& next,
 KernelSizes::Next KernelSizes::retire_padding(uint64_t inode, uint64_t writer, Next next) {
     const Padding& padding = bounds_[inode].padding;
     if (!padding.is_pending()) return next;
-    const Next retire = [this, inode, replies = padding.replies, next = std::move(next)](Context& turn) {
+    const Next retire = [this, inode, reply = padding.last_reply, next = std::move(next)](Context& turn) {
         if (const auto found = bounds_.find(inode); found != bounds_.end())
-            found->second.padding.retired = std::max(found->second.padding.retired, replies);
+            found->second.padding.retired = std::max(found->second.padding.retired, reply);
         next(turn);
     };
     return [this, inode, writer, retire](Context& turn) { await_readers(inode, writer, retire, turn); };
@@ -97,7 +126,7 @@ void KernelSizes::note_dropped_pages(uint64_t inode) {
     const auto found = bounds_.find(inode);
     if (found == bounds_.end()) return;
     found->second.padding.cached_until.reset();
-    ++found->second.padding.drops;
+    found->second.padding.last_drop = ++padding_events_;
 }
 
 bool KernelSizes::has_cached_padding(uint64_t inode) const {
@@ -112,13 +141,12 @@ void KernelSizes::after_stale_padding(uint64_t inode, uint64_t writer, const Nex
     await_readers(inode, writer, next, context);
 }
 
-// A hidden thread that uses the writer's own descriptor is left out, because it is nearly always the writer.
-std::set<uint32_t> KernelSizes::readers_of(uint64_t inode, uint64_t writer) const {
+std::set<uint32_t> KernelSizes::readers_of(uint64_t inode, const std::set<uint64_t>& idle) const {
     std::set<uint32_t> threads;
     const File* file = mount_.files.find_file(inode);
     if (file == nullptr) return threads;
     const auto add = [&](uint64_t handle, uint32_t thread) {
-        if (!mount_.names.is_hidden(thread) || (handle != writer && !planted("size-grows-under-hidden-reader")))
+        if (!mount_.names.is_hidden(thread) || (!idle.contains(handle) && !planted("size-grows-under-hidden-reader")))
             threads.insert(thread);
     };
     for (const auto& [handle, thread] : file->recent_readers) add(handle, thread);
@@ -130,19 +158,22 @@ std::set<uint32_t> KernelSizes::readers_of(uint64_t inode, uint64_t writer) cons
 }
 
 bool KernelSizes::has_hidden_reader(uint64_t inode, uint64_t writer) const {
-    return std::ranges::any_of(readers_of(inode, writer),
+    return std::ranges::any_of(readers_of(inode, {writer}),
                                [this](uint32_t thread) { return mount_.names.is_hidden(thread); });
 }
 
 void KernelSizes::await_readers(uint64_t inode, uint64_t writer, const Next& next, Context& context) {
     // Afterwards, nobody has a page that was dropped before now.
     const auto completed = resizes_.contains(inode) ? std::nullopt : std::optional(mount_.kernel.completed());
-    const Next settle = [this, inode, completed, drops = bounds_[inode].padding.drops, next](Context& turn) {
-        if (const auto found = bounds_.find(inode); found != bounds_.end() && found->second.padding.drops == drops)
+    const Next settle = [this, inode, completed, drop = bounds_[inode].padding.last_drop, next](Context& turn) {
+        if (const auto found = bounds_.find(inode); found != bounds_.end() && found->second.padding.last_drop == drop)
             found->second.padding.cached_until = completed;
         next(turn);
     };
-    const std::set<uint32_t> threads = readers_of(inode, writer);
+    std::set<uint64_t> idle = bounds_[inode].padding.idle_handles.value_or(std::set<uint64_t>());
+    idle.merge(mount_.calls.handles_in_calls());
+    idle.insert(writer);
+    const std::set<uint32_t> threads = readers_of(inode, idle);
     if (threads.empty() || planted("size-grows-under-cached-page")) return settle(context);
     if (!has_warned_of_hidden_readers_ && has_hidden_reader(inode, writer)) {
         has_warned_of_hidden_readers_ = true;

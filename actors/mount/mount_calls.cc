@@ -66,6 +66,7 @@ void MountCalls::on_kernel_call(Message message, Context& context) {
     mount_.names.note_call(request, context);
     mount_.sizes.note_call(call);
     mount_.directory_locks.note_call(request);
+    mount_.moves.note_call(request, context);
     next_call_ = std::max(next_call_, call.number + 1);
     const pb::At& asked = request.question().stat().at();
     if (request.question().has_stat()) stats_.emplace(call.number, name_of(asked));
@@ -158,7 +159,7 @@ void MountCalls::answer(const Call& call, pb::KernelReply reply, Context& contex
         const bool opens_path = asked != stats_.end() && asked->second.second.empty();
         if (opens_path && mount_.names.holds_attributes(call, asked->second.first, context)) return;
     }
-    mount_.directory_locks.note_answer(call, context);
+    mount_.directory_locks.prepare_reply(call, &reply, context);
     calls_.erase(call.number);
     stalled_.erase(call.number);
     interrupted_.erase(call.number);
@@ -195,6 +196,12 @@ std::vector<MountCall> MountCalls::lookups_before(uint64_t time_us) const {
 bool MountCalls::has_later_call(const Call& call, const std::function<bool(const Call&)>& counts) const {
     return std::any_of(calls_.upper_bound(call.number), calls_.end(),
                        [&](const auto& later) { return later.second.thread == call.thread && counts(later.second); });
+}
+
+std::set<uint64_t> MountCalls::handles_in_calls() const {
+    std::set<uint64_t> handles;
+    for (const auto& [number, call] : calls_) handles.insert(call.handle);
+    return handles;
 }
 
 // --- Timeouts and signals --------------------------------------------------------------------------------------------

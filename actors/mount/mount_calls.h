@@ -36,6 +36,7 @@ class MountCalls : public MountPart {
     std::vector<Call> lookups_before(uint64_t time_us) const;  // The unanswered ones that began before this time.
     // Whether the call's thread has made another one since that `counts` and has no answer yet.
     bool has_later_call(const Call& call, const std::function<bool(const Call&)>& counts) const;
+    std::set<uint64_t> handles_in_calls() const;  // MountCall::handle of the unanswered ones. Reads have none.
     // The call may give the kernel an inode.
     void note_finding(const Call& call) { finding_.insert(call.number); }
     bool is_finding_before(uint64_t number) const { return !finding_.empty() && *finding_.begin() < number; }

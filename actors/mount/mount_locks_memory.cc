@@ -23,7 +23,11 @@ void MountLocks::store_before(const LockStep& step, const Next& next, Context& c
         return mount_.writes.after_all_stored(directory, next, context);
     // Before the unlock of a close, which has no call, the kernel has written the dirty pages back.
     const File* file = mount_.files.find_file(inode);
-    if (uses_memory || step.call.number == 0 || file == nullptr || file->writers == 0 || !file->has_reader ||
+    const auto may_be_mapped = [this](const auto& opener) {
+        const Handle& handle = mount_.files.handle_at(opener.first);
+        return handle.reads && handle.writes;
+    };
+    if (uses_memory || step.call.number == 0 || file == nullptr || std::ranges::none_of(file->openers, may_be_mapped) ||
         !held.is_exclusion_ended_by(step.lock)) {
         return mount_.writes.after_stored(inode, next, context);
     }

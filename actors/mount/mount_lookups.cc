@@ -252,7 +252,7 @@ void MountLookups::send_attributes(const Call& call, const pb::Attributes& attri
     const EntryName asked = is_lookup ? *name : EntryName(attributes.inode(), "");
     // The lookup of a file handle has no name.
     if (call.kind == pb::KernelCall::kQuestion && attributes.type() == pb::FILE_TYPE_DIRECTORY && asked.first != 0) {
-        if (mount_.directory_locks.holds(call, asked)) return;
+        if (mount_.directory_locks.holds(call, asked, attributes.inode())) return;
         if (is_lookup && mount_.moves.holds_entry(call, asked, attributes.inode(), context)) return;
     }
     pb::KernelReply reply;

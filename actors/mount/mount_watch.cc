@@ -101,6 +101,7 @@ void MountWatch::invalidate(uint64_t inode, Context& context, uint64_t kept_byte
     forget(inode, kept_bytes, context);
     if (mount_.kernel.may_be_directory(inode)) mount_.kernel_attributes.drop(inode, context);
     mount_.kernel.invalidate_inode(inode, kept_bytes);
+    mount_.sizes.note_invalidation(inode, kept_bytes, context);
 }
 
 void MountWatch::forget(uint64_t inode, uint64_t kept_bytes, Context& context) {

@@ -104,8 +104,9 @@ void forget(fuse_req_t request, fuse_ino_t inode, uint64_t lookups) {
     forget_multi(request, 1, &one);
 }
 
-void getattr(fuse_req_t request, fuse_ino_t inode, fuse_file_info*) {
+void getattr(fuse_req_t request, fuse_ino_t inode, fuse_file_info* info) {
     pb::KernelCall call = call_of(request);
+    if (info != nullptr) call.set_handle(info->fh);
     fill_at(request, inode, nullptr, call.mutable_question()->mutable_stat()->mutable_at());
     ask(request, std::move(call), reply_attributes);
 }

@@ -107,13 +107,20 @@ void MountRun::appended_beside_hidden_reader() {
     const File reader = must_open(*two_, path, 0);
     const File log = must_open(*two_, path, SimKernel::kWrite | SimKernel::kAppend);
     runtime.run_for(kSecond);
-    const uint64_t began_us = runtime.now_us();
+    const uint64_t waits_at_start = two_->hidden_waits;
     for (int i = 0; i < 10; ++i) {
         require(two_->read(reader).bytes == content, "a reader missed an append");
         require_ok(two_->write(log, 0, "own"), "append");
         content += "own";
     }
-    require(runtime.now_us() - began_us < 2 * kSecond, "each append waited for a hidden reader");
+    require(two_->hidden_waits - waits_at_start <= 2, "appends kept waiting for a hidden reader");
+    two_->read(reader);
+    append_without_mount(path, "o");
+    content += "o";
+    runtime.run_for(kSecond);
+    const uint64_t waits_before_poll = two_->hidden_waits;
+    require(two_->read(reader).bytes == content, "a reader missed an append");
+    require(two_->hidden_waits == waits_before_poll, "a poll waited for a page that was dropped long ago");
     const uint64_t last_page = content.size() / SimKernel::kPageBytes;
     two_->begin_slow_read(reader, last_page, true, kSecond / 6);
     // This append races with the mount's own.

@@ -69,7 +69,10 @@ void SimKernel::begin_reopen(const File& file, std::function<void(uint64_t size)
 
 // A thread that has filled its page may be blocked, and the step does not wait for such threads.
 void SimKernel::await_slow_read(std::function<void()> done) {
-    if (!shows_threads_) return cluster_.runtime().schedule(kHiddenThreadWaitUs, std::move(done), id_);
+    if (!shows_threads_) {
+        ++hidden_waits;
+        return cluster_.runtime().schedule(kHiddenThreadWaitUs, std::move(done), id_);
+    }
     if (!slow_read_.was_cached || slow_read_.copied) return done();
     cluster_.runtime().schedule(
         5000, [this, done = std::move(done)] { await_slow_read(done); }, id_);
