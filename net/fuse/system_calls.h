@@ -31,8 +31,8 @@ pb::ThreadState state_of(pid_t thread);
 bool has_no_shared_mapping(pid_t thread, ino_t inode);
 
 // Returns when each thread has been seen to sleep or to use CPU time, and so has left any short stretch of code that it
-// was in. A thread that /proc does not show gets at least 200 ms from `since`, and more on a loaded machine. It gives up
-// after 5 seconds, and the loop must not call it.
+// was in. A thread that /proc does not show gets 200 ms from `since`, and more on a loaded machine. It gives up after
+// 5 seconds, and the loop must not call it.
 void await_preempted_threads(const std::vector<pid_t>& threads, std::chrono::steady_clock::time_point since);
 
 }  // namespace sandstore
