@@ -94,6 +94,8 @@ bool MountWrites::try_write(const HeldWrite& write, Context& context) {
         file.then->clear_modify_time_us();
         file.then->clear_modify_time_rest_ns();
     }
+    if (!appends || file.is_clean())
+        file.appended_from = appends && !planted("outdated-append-counted") ? request.offset() : 0;
     if (appends && file.written.empty()) file.append_offset = request.offset();
     const Payload flat = bytes.flat();
     const std::string_view view = flat.flat_view();

@@ -93,6 +93,8 @@ struct OpenFile {
 
     // Programs such as tar take a file without blocks for one hole, so unstored bytes count as allocated.
     void add_unstored_bytes(pb::Attributes* attributes) const {
+        // The kernel has appended at a size from before another client's truncation, so its offsets mean nothing.
+        if (attributes->size() < appended_from && !is_clean()) return;
         attributes->set_size(std::max(attributes->size(), written_end));
         attributes->set_stored_bytes(std::min(attributes->size(), attributes->stored_bytes() + written_end));
     }
@@ -132,6 +134,7 @@ struct OpenFile {
     bool waits_for_slot = false;  // It is in the mount's queue of files with something due.
     uint64_t stored_size = 0;     // As last seen in the cluster.
     uint64_t written_end = 0;     // Of the writes that are not stored; 0 when the file is clean.
+    uint64_t appended_from = 0;   // If all writes since the file was clean are appends, the first one's offset; else 0.
     uint64_t append_offset = 0;   // Where the kernel has put the appended bytes that are still in `written`.
     uint64_t open_append = 0;     // The call that appended last, while the rest of its write(2) may still come.
     WritebackError error;

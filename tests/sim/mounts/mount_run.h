@@ -56,6 +56,7 @@ class MountRun {
     void appended_beside_hidden_reader();
     void busy_reader();  // It needs run_without_faults().
     void growing_under_visitors();
+    void stat_beside_outdated_append();
     void grown_beside_appender();  // This and the next four need run_without_faults().
     void grown_beside_slow_appender();
     void grown_beside_overwriter();

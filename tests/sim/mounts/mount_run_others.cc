@@ -246,6 +246,21 @@ void MountRun::truncated_beside_overwriter() {
     require(*size == 10, "close-to-open: an open missed a truncation");
 }
 
+// A local append overtakes a stat, and goes by the size from before another client's truncation.
+void MountRun::stat_beside_outdated_append() {
+    const std::string path = new_name();
+    put(*one_, path, std::string(100, 'x'));
+    const File log = must_open(*two_, path, SimKernel::kWrite | SimKernel::kAppend);
+    put(*one_, path, "new");
+    const SimKernel::SlowStat stat = two_->begin_slow_stat(log.inode);
+    require_ok(two_->write(log, 0, "y"), "append");
+    two_->end_slow_stat(stat);
+    const uint64_t size = (*stat.call->reply)->kernel_reply().attributes().size();
+    require(size == 3 || size == 4, "a stat got a size that the file has never had");
+    require_ok(two_->close(log), "close");
+    files_[path] = "newy";
+}
+
 // Readers come and go while a program on their mount writes, and another client appends.
 void MountRun::growing_beside_writer() {
     const std::string path = new_name();

@@ -160,6 +160,14 @@ TEST(SimMounts, a_local_writer_hides_no_truncation_unless_the_bug_is_injected) {
     planted_fault.clear();
 }
 
+TEST(SimMounts, an_append_at_an_outdated_size_does_not_show_in_a_stat_unless_the_bug_is_injected) {
+    EXPECT_EQ(run_with_real_timeout(&MountRun::stat_beside_outdated_append), "");
+    planted_fault = "outdated-append-counted";
+    EXPECT_EQ(run_with_real_timeout(&MountRun::stat_beside_outdated_append),
+              "a stat got a size that the file has never had");
+    planted_fault.clear();
+}
+
 TEST(SimMounts, a_steady_writer_starves_no_reader_without_the_inode_lock) {
     EXPECT_EQ(run_with_real_timeout(&MountRun::grown_without_inode_lock), "");
 }
