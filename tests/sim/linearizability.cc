@@ -236,6 +236,24 @@ bool only_looks(const FileOperation& operation) {
            operation.outcome == FileOperation::Outcome::kExists;
 }
 
+// A write with an unknown outcome that no read has seen may as well never have happened, and each one doubles the
+// search. That holds only if nothing else depends on a file's content.
+std::vector<FileOperation> without_unseen_writes(std::vector<FileOperation> history) {
+    using enum FileOperation::Kind;
+    std::unordered_set<uint32_t> seen;
+    for (const FileOperation& operation : history) {
+        if (operation.kind == kAppend || operation.kind == kWriteAt || operation.kind == kTruncate ||
+            operation.kind == kStat)
+            return history;
+        for (const Piece& piece : operation.contents) seen.insert(piece.token);
+    }
+    std::erase_if(history, [&seen](const FileOperation& operation) {
+        return operation.kind == kWrite && operation.ended == FileOperation::kNever && operation.bytes > 0 &&
+               !seen.contains(operation.token);
+    });
+    return history;
+}
+
 // A list of operations in some order, from which they are taken and put back, the last one taken first.
 class Remaining {
  public:
@@ -447,7 +465,8 @@ std::string outcome_text(const FileOperation& operation) {
 
 LinearizabilityResult check_linearizable(const std::vector<FileOperation>& history, size_t files, size_t directories,
                                          size_t states_max) {
-    return Search(history, states_max, FilesModel(files, directories)).run();
+    const std::vector<FileOperation> relevant = without_unseen_writes(history);
+    return Search(relevant, states_max, FilesModel(files, directories)).run();
 }
 
 std::string to_text(const FileOperation& operation) {

@@ -69,6 +69,15 @@ TEST(Linearizability, one_after_the_other) {
               OrderVerdict::kNotLinearizable);
 }
 
+TEST(Linearizability, many_unknown_writes_that_nobody_has_seen_leave_it_decidable) {
+    std::vector<FileOperation> history = {create(1, 2), write(3, 4, 1), write(5, 6, 2)};
+    for (uint32_t token = 10; token < 50; ++token) history.push_back(write(7, kNever, token, Outcome::kUnknown));
+    history.push_back(read(8, 9, {49}));
+    EXPECT_EQ(verdict(history), OrderVerdict::kLinearizable);
+    history.push_back(read(10, 11, {1}));
+    EXPECT_EQ(verdict(history), OrderVerdict::kNotLinearizable);
+}
+
 TEST(Linearizability, an_acknowledged_write_that_is_missing_is_found) {
     EXPECT_EQ(verdict({create(1, 2), append(3, 4, 7, 0), read(5, 6, {})}), OrderVerdict::kNotLinearizable);
 }
