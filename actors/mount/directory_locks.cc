@@ -10,14 +10,14 @@ namespace {
 
 // A change begins with lookups under its locks, so a thread counts for this long after its last change.
 constexpr uint64_t kChangerUs = 1'000'000;
+constexpr uint32_t kIdleProbes = 2;  // A thread also sleeps while its call is still unread.
 constexpr size_t kChangersMax = 256;
-constexpr uint64_t kLocksHoldMaxUs = 100'000;  // Overlapping pauses must not starve a program.
+constexpr uint64_t kLocksHoldMaxUs = 500'000;  // Overlapping pauses must not starve a program.
 
 }  // namespace
 
 void DirectoryLocks::note_call(const pb::KernelCall& request) {
-    if (const auto found = changers_.find(request.thread()); found != changers_.end())
-        found->second.has_stopped = false;
+    if (const auto found = changers_.find(request.thread()); found != changers_.end()) found->second.idle_probes = 0;
     std::vector<EntryName> names = entries_changed_by(request.change());
     if (request.open().has_create()) names.push_back(name_of(request.open().create().at()));
     // Threads in other PID namespaces cannot be told apart. The kernel caches no names for them either.
@@ -61,7 +61,7 @@ std::vector<uint32_t> DirectoryLocks::rivals_of(uint32_t mover, uint64_t parent,
     for (const auto& [call, asked] : held_) harmless.insert(call.thread);
     std::vector<uint32_t> rivals;
     for (const auto& [thread, changer] : changers_) {
-        const bool is_active = !changer.has_stopped && context.now_us() < changer.changed_us + kChangerUs;
+        const bool is_active = changer.idle_probes < kIdleProbes && context.now_us() < changer.changed_us + kChangerUs;
         if (is_active && changer.change.blocks_move(parent) && !harmless.contains(thread)) rivals.push_back(thread);
     }
     return rivals;
@@ -76,8 +76,8 @@ void DirectoryLocks::probe_rivals(uint32_t mover, uint64_t parent, Context& cont
             const auto found = changers_.find(state.thread());
             const bool has_call =
                 mount_.calls.has_later_call({.thread = state.thread()}, [](const Call&) { return true; });
-            if (found != changers_.end())
-                found->second.has_stopped = state.activity() == pb::ThreadState::IDLE && !has_call;
+            const bool is_idle = state.activity() == pb::ThreadState::IDLE && !has_call;
+            if (found != changers_.end()) found->second.idle_probes = is_idle ? found->second.idle_probes + 1 : 0;
         }
     };
     mount_.requests.ask_kernel(std::move(request), probed, context, kNoTimeoutUs);

@@ -29,7 +29,7 @@ class DirectoryLocks : public MountPart {
     // These two are about the locks for a move out of `parent`.
     bool has_change_in_flight(uint64_t parent) const;
     bool has_rival(uint32_t mover, uint64_t parent, const Context& context) const;  // Another thread may have one.
-    // Asks /proc which rivals have stopped. has_rival() reflects that after the next calls have been read.
+    // Asks /proc which rivals have stopped. It takes two probes until has_rival() leaves one out.
     void probe_rivals(uint32_t mover, uint64_t parent, Context& context);
 
     // A thread has at most one pause, and is not held during it. Ending a pause that has not begun does nothing.
@@ -49,7 +49,7 @@ class DirectoryLocks : public MountPart {
     struct Changer {
         Change change;             // Its last one,
         uint64_t changed_us = 0;   // and when that was answered.
-        bool has_stopped = false;  // A probe has found it asleep or gone, and it has made no call since.
+        uint32_t idle_probes = 0;  // That have found it asleep or gone, since its last call.
     };
 
     std::vector<uint32_t> rivals_of(uint32_t mover, uint64_t parent, const Context& context) const;

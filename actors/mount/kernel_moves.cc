@@ -12,8 +12,9 @@ namespace {
 // A rival, and with it the drop of the old entry, may be waiting for a lock of the held call.
 constexpr uint64_t kRivalsWaitMaxUs = 100'000;
 constexpr uint64_t kRivalsPollUs = 200;
-constexpr uint64_t kRivalChangesWaitMaxUs = 500'000;  // While the cluster is working on a rival's change.
-constexpr uint64_t kAttemptMaxUs = 100'000;           // A busy thread is never seen to have ended its move.
+constexpr uint64_t kRepetitionWaitMaxUs = 500'000;  // For the drop, or for a rival's change in the cluster.
+constexpr uint64_t kAttemptUs = 1'000'000;
+constexpr uint64_t kRivalsPauseMaxUs = 100'000;  // A busy thread is never seen to have ended its move.
 constexpr uint64_t kMoverProbeUs = 2'000;
 constexpr uint64_t kMoverWaitMaxUs = 1'000'000;
 // The requests from before the move may still be unread when it has ended.
@@ -30,26 +31,8 @@ bool KernelMoves::holds_entry(const Call& call, const EntryName& name, uint64_t 
     const EntryName& last = mount_.kernel.last_name_of(directory);
     const bool is_new_parent = last.first != 0 && last.first != name.first;
     if (const std::optional<EntryName> former = is_new_parent ? last : mount_.kernel.former_name_of(directory)) {
-        const bool is_repeated = !is_new_parent && attempts_.contains({call.thread, directory});
-        attempts_[{call.thread, directory}] = call.number;
-        if (call.thread != 0 && mount_.directory_locks.has_rival(call.thread, former->first, context))
-            mount_.directory_locks.begin_pause(call.thread, former->first);
-        if (is_repeated) {
-            mount_.kernel.forget_former_name(directory);
-            mount_.kernel.drop_entry(*former);
-            mount_.watch.send_invalidations(context);
-            mount_.calls.stall(call, context);
-            const Repetition held{.call = call,
-                                  .name = name,
-                                  .directory = directory,
-                                  .old_parent = former->first,
-                                  .drop = mount_.kernel.queued()};
-            await_rivals(held, context.now_us(), context);
-            return true;
-        }
-        // A repetition holds the new parent's lock, so it should not have to wait for this.
-        mount_.directory_locks.probe_rivals(call.thread, former->first, context);
-        limit_attempt(call, directory, context);
+        if (is_new_parent) attempts_.erase({call.thread, directory});
+        if (holds_attempt(call, name, directory, *former, context)) return true;
     }
     if (mount_.kernel.traits().has_unstable_names() && last.first == name.first && last.second != name.second) {
         moves_[name] = {.call = call.number, .threads = {call.thread}};
@@ -63,38 +46,68 @@ bool KernelMoves::holds_entry(const Call& call, const EntryName& name, uint64_t 
     return false;
 }
 
-void KernelMoves::limit_attempt(const Call& call, uint64_t directory, Context& context) {
-    const Attempt attempt(call.thread, directory);
-    const Next end = [this, attempt, number = call.number](Context& turn) {
-        const auto found = attempts_.find(attempt);
-        if (found != attempts_.end() && found->second == number) end_attempt(attempt, turn);
-    };
-    await_move(call, kAttemptMaxUs, end, context);
+bool KernelMoves::holds_attempt(const Call& call, const EntryName& name, uint64_t directory, const EntryName& former,
+                                Context& context) {
+    const AttemptKey key(call.thread, directory);
+    const auto [found, is_first] = attempts_.try_emplace(key);
+    Attempt& attempt = found->second;
+    if (attempt.is_repeated) return false;
+    attempt = {.call = call.number, .is_repeated = !is_first};
+    if (call.thread != 0 && mount_.directory_locks.has_rival(call.thread, former.first, context))
+        mount_.directory_locks.begin_pause(call.thread, former.first);
+    if (is_first) {
+        // A repetition holds the new parent's lock, so it should not have to wait for this.
+        mount_.directory_locks.probe_rivals(call.thread, former.first, context);
+        limit_attempt(call, directory, context);
+        return false;
+    }
+    mount_.kernel.drop_entry(former);
+    mount_.watch.send_invalidations(context);
+    mount_.calls.stall(call, context);
+    const Repetition held{
+        .call = call, .name = name, .directory = directory, .old_parent = former.first, .drop = mount_.kernel.queued()};
+    await_rivals(held, context.now_us(), context);
+    return true;
 }
 
-void KernelMoves::end_attempt(const Attempt& attempt, Context& context) {
-    attempts_.erase(attempt);
-    mount_.directory_locks.end_pause(attempt.first, context);
+// A thread can seem asleep between its two lookups, so the attempt is remembered for longer than its pause lasts.
+void KernelMoves::limit_attempt(const Call& call, uint64_t directory, Context& context) {
+    const AttemptKey key(call.thread, directory);
+    const auto is_current = [this, key, number = call.number] {
+        const auto found = attempts_.find(key);
+        return found == attempts_.end() || found->second.call == number;
+    };
+    const Next end_pause = [this, key, is_current](Context& turn) {
+        if (is_current()) mount_.directory_locks.end_pause(key.first, turn);
+    };
+    const Next forget = [this, key, is_current](Context& turn) {
+        const auto attempt = attempts_.find(key);
+        if (attempt == attempts_.end() || !is_current()) return;
+        if (attempt->second.is_repeated) mount_.kernel.forget_former_name(key.second);
+        attempts_.erase(attempt);
+        mount_.directory_locks.end_pause(key.first, turn);
+    };
+    await_move(call, kRivalsPauseMaxUs, end_pause, context);
+    mount_.requests.after(kAttemptUs, forget, context);
 }
 
 // A repeated path makes only queries, and none about the directory itself.
 void KernelMoves::note_call(const pb::KernelCall& request, Context& context) {
-    const auto found = attempts_.lower_bound({request.thread(), 0});
-    if (request.thread() == 0 || found == attempts_.end() || found->first.first != request.thread()) return;
-    const Attempt attempt = found->first;
-    const bool has_arrived =
-        request.question().stat().at().inode() == attempt.second || request.open().inode() == attempt.second;
-    if (has_arrived) mount_.kernel.forget_former_name(attempt.second);
-    if (has_arrived || !request.has_question()) end_attempt(attempt, context);
+    const uint32_t thread = request.thread();
+    if (thread == 0 || attempts_.empty()) return;
+    const uint64_t inode = request.has_open() ? request.open().inode() : request.question().stat().at().inode();
+    const bool has_arrived = attempts_.erase({thread, inode}) > 0;
+    if (has_arrived) mount_.kernel.forget_former_name(inode);
+    if (has_arrived || !request.has_question()) mount_.directory_locks.end_pause(thread, context);
 }
 
 void KernelMoves::await_rivals(const Repetition& held, uint64_t progress_us, Context& context) {
     DirectoryLocks& locks = mount_.directory_locks;
     const uint64_t now_us = context.now_us();
-    if (locks.has_change_in_flight(held.old_parent)) progress_us = now_us;
-    const bool is_ready =
-        mount_.kernel.completed() >= held.drop && !locks.has_rival(held.call.thread, held.old_parent, context);
-    if (is_ready || now_us >= std::min(progress_us + kRivalsWaitMaxUs, held.call.since_us + kRivalChangesWaitMaxUs)) {
+    const bool has_rival = locks.has_rival(held.call.thread, held.old_parent, context);
+    if (!has_rival || locks.has_change_in_flight(held.old_parent)) progress_us = now_us;
+    const bool is_ready = mount_.kernel.completed() >= held.drop && !has_rival;
+    if (is_ready || now_us >= std::min(progress_us + kRivalsWaitMaxUs, held.call.since_us + kRepetitionWaitMaxUs)) {
         mount_.names.serve_again(held.call, held.name, context);
         return limit_attempt(held.call, held.directory, context);
     }

@@ -34,7 +34,7 @@ class KernelMoves : public MountPart {
     // rule 1. The call is then served again.
     bool holds_entry(const Call& call, const EntryName& name, uint64_t directory, Context& context);
 
-    bool is_idle() const { return moves_.empty() && attempts_.empty(); }
+    bool is_idle() const { return moves_.empty(); }
 
  private:
     // A move within a parent.
@@ -43,7 +43,12 @@ class KernelMoves : public MountPart {
         std::set<uint32_t> threads;  // That of the lookup, and those that have been refused.
     };
 
-    using Attempt = std::pair<uint32_t, uint64_t>;  // Of a move to another parent: the thread and the directory.
+    using AttemptKey = std::pair<uint32_t, uint64_t>;  // The thread and the directory.
+    // A thread's attempt to move a directory to another parent.
+    struct Attempt {
+        uint64_t call = 0;  // Its latest lookup.
+        bool is_repeated = false;
+    };
     // The repeated lookup of an attempt, while it is held.
     struct Repetition {
         Call call;
@@ -53,14 +58,15 @@ class KernelMoves : public MountPart {
         uint64_t drop = 0;  // The number of the old entry's invalidation.
     };
 
+    bool holds_attempt(const Call& call, const EntryName& name, uint64_t directory, const EntryName& former,
+                       Context& context);
     void limit_attempt(const Call& call, uint64_t directory, Context& context);
-    void end_attempt(const Attempt& attempt, Context& context);
     void await_rivals(const Repetition& held, uint64_t progress_us, Context& context);
     // Runs `end` when the call's move is over, or after `limit_us`.
     void await_move(const Call& call, uint64_t limit_us, const Next& end, Context& context);
 
-    std::map<EntryName, Move> moves_;       // By the new name.
-    std::map<Attempt, uint64_t> attempts_;  // Their latest lookups.
+    std::map<EntryName, Move> moves_;  // By the new name.
+    std::map<AttemptKey, Attempt> attempts_;
 };
 
 }  // namespace sandstore
