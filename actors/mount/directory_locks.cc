@@ -52,6 +52,15 @@ bool DirectoryLocks::has_change_in_flight(uint64_t parent) const {
     return std::ranges::any_of(changes_, [parent](const auto& entry) { return entry.second.blocks_move(parent); });
 }
 
+bool DirectoryLocks::has_call(uint32_t thread) const {
+    return mount_.calls.has_later_call({.thread = thread}, [](const Call&) { return true; });
+}
+
+bool DirectoryLocks::has_rival_in_call(uint32_t mover, uint64_t parent, const Context& context) const {
+    return has_change_in_flight(parent) ||
+           std::ranges::any_of(rivals_of(mover, parent, context), [this](uint32_t thread) { return has_call(thread); });
+}
+
 bool DirectoryLocks::has_rival(uint32_t mover, uint64_t parent, const Context& context) const {
     return has_change_in_flight(parent) || !rivals_of(mover, parent, context).empty();
 }
@@ -74,9 +83,7 @@ void DirectoryLocks::probe_rivals(uint32_t mover, uint64_t parent, Context& cont
     const auto probed = [this](const Message& reply, Context&) {
         for (const pb::ThreadState& state : reply->kernel_reply().threads()) {
             const auto found = changers_.find(state.thread());
-            const bool has_call =
-                mount_.calls.has_later_call({.thread = state.thread()}, [](const Call&) { return true; });
-            const bool is_idle = state.activity() == pb::ThreadState::IDLE && !has_call;
+            const bool is_idle = state.activity() == pb::ThreadState::IDLE && !has_call(state.thread());
             if (found != changers_.end()) found->second.idle_probes = is_idle ? found->second.idle_probes + 1 : 0;
         }
     };

@@ -26,8 +26,8 @@ class DirectoryLocks : public MountPart {
     // `asked` is the name that it looks up, or the directory without a name.
     bool holds(const Call& call, const EntryName& asked, uint64_t directory);
 
-    // These two are about the locks for a move out of `parent`.
-    bool has_change_in_flight(uint64_t parent) const;
+    // These three are about the locks for a move out of `parent`.
+    bool has_rival_in_call(uint32_t mover, uint64_t parent, const Context& context) const;  // That is not held.
     bool has_rival(uint32_t mover, uint64_t parent, const Context& context) const;  // Another thread may have one.
     // Asks /proc which rivals have stopped. It takes two probes until has_rival() leaves one out.
     void probe_rivals(uint32_t mover, uint64_t parent, Context& context);
@@ -52,6 +52,8 @@ class DirectoryLocks : public MountPart {
         uint32_t idle_probes = 0;  // That have found it asleep or gone, since its last call.
     };
 
+    bool has_change_in_flight(uint64_t parent) const;
+    bool has_call(uint32_t thread) const;
     std::vector<uint32_t> rivals_of(uint32_t mover, uint64_t parent, const Context& context) const;
 
     std::map<uint64_t, Change> changes_;            // Without an answer, by call.

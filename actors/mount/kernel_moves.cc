@@ -12,7 +12,7 @@ namespace {
 // A rival, and with it the drop of the old entry, may be waiting for a lock of the held call.
 constexpr uint64_t kRivalsWaitMaxUs = 100'000;
 constexpr uint64_t kRivalsPollUs = 200;
-constexpr uint64_t kRepetitionWaitMaxUs = 500'000;  // For the drop, or for a rival's change in the cluster.
+constexpr uint64_t kRepetitionWaitMaxUs = 500'000;  // For the drop, or for a rival whose calls are being served.
 constexpr uint64_t kAttemptUs = 1'000'000;
 constexpr uint64_t kRivalsPauseMaxUs = 100'000;  // A busy thread is never seen to have ended its move.
 constexpr uint64_t kMoverProbeUs = 2'000;
@@ -105,7 +105,7 @@ void KernelMoves::await_rivals(const Repetition& held, uint64_t progress_us, Con
     DirectoryLocks& locks = mount_.directory_locks;
     const uint64_t now_us = context.now_us();
     const bool has_rival = locks.has_rival(held.call.thread, held.old_parent, context);
-    if (!has_rival || locks.has_change_in_flight(held.old_parent)) progress_us = now_us;
+    if (!has_rival || locks.has_rival_in_call(held.call.thread, held.old_parent, context)) progress_us = now_us;
     const bool is_ready = mount_.kernel.completed() >= held.drop && !has_rival;
     if (is_ready || now_us >= std::min(progress_us + kRivalsWaitMaxUs, held.call.since_us + kRepetitionWaitMaxUs)) {
         mount_.names.serve_again(held.call, held.name, context);
