@@ -32,7 +32,7 @@ constexpr uint64_t kNoAppendFlag = 0x20;  // RWF_NOAPPEND, which older headers l
 constexpr std::chrono::seconds kPreemptedWaitMax(5);
 constexpr std::chrono::microseconds kPreemptedPause(50);
 constexpr std::chrono::microseconds kPreemptedPauseMax(5'000);
-// Two periods of a cgroup's CPU limit. A thread at nice 19 waits about as long behind each ordinary one.
+// Two default periods of a cgroup's CPU limit. This is an estimate: the scheduler can delay a thread for longer.
 constexpr std::chrono::milliseconds kHiddenThreadTurn(200);
 // Interrupts count as a thread's CPU time, so this is far more than the instructions in question take.
 constexpr uint64_t kProgressCpuNs = 500'000;
