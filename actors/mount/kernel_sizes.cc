@@ -391,6 +391,7 @@ void KernelSizes::on_unreachable(uint64_t inode, Resize& resize, Context& contex
     release_lock(resize, context);
     resize.attempt.reset();
     resize.target.reset();
+    note_orphans(inode);
     for (HeldRead& held : std::exchange(resize.reads, {})) {
         if (held.end() >= bounds_[inode].latest && !held.bytes.empty()) {
             send_padded(inode, held.read, std::move(held.bytes), context);
@@ -445,6 +446,7 @@ void KernelSizes::on_fetched(uint64_t inode, Resize& resize, Target target, Cont
 void KernelSizes::begin_attempt(uint64_t inode, Resize& resize, Context& context) {
     if (waits_for_target_page(inode, resize, context)) return;
     Bounds& bounds = bounds_[inode];
+    if (resize.target->attributes.size() > bounds.low && evict(inode, context)) return;
     resize.attempt = Attempt{.id = next_attempt_++, .target = *resize.target, .old_size = bounds.low};
     note_dropped_pages(inode);
     Next padding_gone = [this, inode, id = resize.attempt->id](Context& turn) {
@@ -493,6 +495,7 @@ void KernelSizes::continue_attempt(uint64_t inode, Resize& resize, Context& cont
         ++now.version;
         now.needs_probe = true;
         if (now.attempt && now.attempt->id == id) now.attempt->phase = Attempt::Phase::kEnded;
+        outwait_orphans(inode, turn);
         advance(inode, turn);
     };
     ++resize.steps;
@@ -602,7 +605,9 @@ void KernelSizes::restore(const SavedState& state) {
         if (saved.has_coming_write()) bounds.coming_write = saved.coming_write();
         if (saved.has_unseen()) bounds.unseen = saved.unseen();
         bounds.is_truncated = saved.is_truncated();
-        bounds.padding.last_reply = ++padding_events_;  // The earlier process may have sent any.
+        // The earlier process may have sent any.
+        bounds.padding.orphaned = bounds.padding.last_reply = ++padding_events_;
+        bounds.padding.last_end = saved.latest();
     }
 }
 

@@ -33,10 +33,7 @@
 //    A reader that finds the page in the cache makes no call. So if the page may have been dropped, the size also waits
 //    until each thread that has opened the file or asked for a page has slept or run (InodeStep.AWAIT_READERS). The
 //    other threads of their processes are left out, because there can be hundreds, and some may get no CPU time.
-//    For a thread that /proc does not show, the step waits for a time that depends on the machine's load. So that an
-//    append need not wait that long, it keeps the page, and waits until the cluster has stored it at the same offset.
-//    The wait begins as soon as an invalidation has dropped the page. Hidden threads are told apart by their
-//    descriptors, so there is no wait for one with which a call other than a read has been made since.
+//    Rule 11 deals with the threads that /proc does not show.
 //
 // The kernel ignores a reply that overlaps a write, and the caller then reads up to the kernel's size. The write may go
 // by an outdated size, and raises it only when its thread runs again. So:
@@ -46,6 +43,15 @@
 //    If the kernel refuses that lock, the reply waits for a limited time.
 // 10. Likewise, an open that finds the file shorter waits until the kernel has that size or a later one from the
 //    cluster. Otherwise its reads could get the old bytes of rule 4.
+//
+// A mount in a PID namespace of its own cannot see its readers. But the kernel evicts only a page that nobody has. So:
+//
+// 11. If a file has hidden readers, its padded page is evicted (InodeStep.EVICT_PAGE) before anything drops it, and
+//    before an append takes it. An append that has the page all the same keeps it, and waits until the cluster has
+//    stored the bytes at that offset. A page that is dropped without an eviction is an orphan, and rule 8 applies with
+//    descriptors in the place of threads. A descriptor is a suspect if it has filled the orphan, or if the eviction has
+//    failed. The size waits for a suspect's next call, and the kernel caches no attributes, so that a read at the end
+//    of the file makes one. For any other descriptor that makes no call, it waits for a time that depends on the load.
 //
 // All other held calls end at the mount's timeout, and a change of size ends when no call waits for it. A read whose
 // size cannot be set fails with ESTALE.
@@ -77,8 +83,7 @@ class KernelSizes : public MountPart {
     void note_written_bytes(uint64_t inode, uint64_t offset, std::string_view bytes, bool appends);  // Includes that.
     // The kernel asks for security.capability before each write, when it has chosen the offset.
     void note_coming_write(uint64_t inode);
-    void note_call(const Call& call);  // It may show that its thread has moved on (rule 8).
-    void note_invalidation(uint64_t inode, uint64_t kept_bytes, Context& context);  // When it has been queued.
+    void note_call(const Call& call);         // It may show that its thread has moved on (rule 8).
     void note_dropped_pages(uint64_t inode);  // By something other than an invalidation.
     void begin_truncation(uint64_t inode);
     void end_truncation(uint64_t inode, std::optional<uint64_t> size, Context& context);  // No size: it has failed.
@@ -112,31 +117,51 @@ class KernelSizes : public MountPart {
     bool can_grow_with_pages(const pb::Attributes& attributes, const Context& context) const;
     void keep_pages(const pb::Attributes& attributes, pb::KernelReply* reply, Context& context);
 
+    // --- Rule 11. The callbacks run at once unless the file has a padded page and hidden readers.
+    // Starts the eviction that must precede this call. Returns the inode for after_eviction(), or 0.
+    uint64_t evict_for(const pb::KernelCall& request, Context& context);
+    void after_eviction(uint64_t inode, Next next, Context& context);
+    void before_drop(uint64_t inode, Next next, Context& context);  // `next` makes the kernel drop the pages.
+    // `drop` sends the batch, and runs its argument when the kernel has carried it out.
+    using Drop = std::function<void(const Next& dropped, Context& context)>;
+    void drop_in_batch(const pb::ForgetCached& batch, const Drop& drop, Context& context);
+    // Answers the request for attributes that InodeStep.EVICT_PAGE has caused. Returns false if the inode is no file.
+    bool answer_eviction(const Call& call, uint64_t inode, Context& context);
+    bool watches_reads(uint64_t inode, uint64_t now_us) const;  // If so, the kernel must not cache the attributes.
+
     uint64_t highest_size(uint64_t inode) const;  // That the kernel may have, or is about to get.
     // Runs `next` when rule 4 has its bytes, and cannot give a new reader any from before its open.
     // `size_before`: highest_size() when the open began.
     void prepare_open(const Call& call, const pb::Attributes& attributes, uint64_t size_before, Next next,
                       Context& context);
 
-    bool is_idle() const { return resizes_.empty(); }
+    bool is_idle() const { return resizes_.empty() && evictions_.empty(); }
     void save(SavedState* state) const;
     void restore(const SavedState& state);
 
  private:
+    // A reader that gets no CPU time at all must not stop the file's writers for ever.
+    static constexpr uint64_t kReaderWaitMaxUs = 5'000'000;
+
     // The short replies whose padded page a reader may still hold (rule 8).
     struct Padding {
         bool is_pending() const { return last_reply > retired; }
+        bool has_orphans() const { return orphaned > retired; }
 
         // Replies and drops are numbered by padding_events_.
         uint64_t last_reply = 0;
-        uint64_t retired = 0;      // No reader has the padding of the replies up to this one.
-        uint64_t invalidated = 0;  // An invalidation has been queued for those up to this one.
-        uint64_t last_drop = 0;    // See note_dropped_pages().
-        uint64_t lowest_end = 0;   // Of the pending replies.
+        uint64_t retired = 0;    // No reader has the padding of the replies up to this one.
+        uint64_t last_drop = 0;  // See note_dropped_pages().
+        uint64_t last_end = 0;   // Of the last reply.
         // The page is still cached unless the inode has an invalidation with a higher number. Nothing: that is unknown.
         std::optional<uint64_t> cached_until;
-        // Set if an invalidation has dropped all their pages: the handles that have been in a call since.
-        std::optional<std::set<uint64_t>> idle_handles;
+
+        // Rule 11.
+        uint64_t last_attempt = 0;              // The last reply before the end of an eviction, whatever its result.
+        uint64_t evicted = 0;                   // The page of this reply was found to have left the cache.
+        uint64_t orphaned = 0;                  // The page of this reply or of an earlier one may be an orphan.
+        std::set<uint64_t> idle_handles;        // They have been in a call since `orphaned` rose.
+        std::map<uint64_t, uint64_t> suspects;  // Handles, and the times at which they became suspects.
     };
     // The kernel applies a reply when the calling thread runs again, and ignores one that was overtaken.
     struct Bounds {
@@ -284,14 +309,29 @@ class KernelSizes : public MountPart {
     std::set<uint32_t> readers_of(uint64_t inode, const std::set<uint64_t>& idle) const;
     bool has_hidden_reader(uint64_t inode, uint64_t writer) const;
     void await_readers(uint64_t inode, uint64_t writer, const Next& next, Context& context);
+    void await_threads(uint64_t inode, uint64_t writer, const Next& next, Context& context);
+    void forget_cached_padding(Padding* padding);
     static bool has_taken_size(const pb::ThreadState& state, PaddedRead* read, const Context& context);
+
+    // kernel_sizes_evictions.cc
+    bool evict(uint64_t inode, Context& context);  // Starts an eviction if one is needed. Returns whether one runs.
+    void send_eviction(uint64_t inode, uint32_t round, Context& context);
+    void begin_drop(uint64_t inode);
+    void end_drop(uint64_t inode);
+    void note_orphans(uint64_t inode);  // The padded page is being dropped.
+    void outwait_orphans(uint64_t inode, Context& context);
+    void note_filler(uint64_t inode, const File::Read& read, Context& context);
+    void suspect_all_readers(uint64_t inode, const Context& context);
+    std::set<uint64_t> suspects_of(uint64_t inode, uint64_t now_us) const;
+    void after_suspects(uint64_t inode, uint64_t writer, const Next& next, Context& context);
 
     std::map<uint64_t, Bounds> bounds_;            // Of the regular files that the kernel knows.
     std::map<uint32_t, PaddedRead> padded_reads_;  // By thread.
     std::map<uint64_t, Resize> resizes_;
+    std::map<uint64_t, std::vector<Next>> evictions_;  // Those in flight, with what waits for them.
+    std::multiset<uint64_t> drops_;                    // Inodes whose pages are being dropped outside of a resize.
     uint64_t next_attempt_ = 1;
     uint64_t padding_events_ = 0;
-    bool has_warned_of_hidden_readers_ = false;
 };
 
 }  // namespace sandstore

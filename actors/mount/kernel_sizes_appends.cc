@@ -44,7 +44,7 @@ void KernelSizes::answer_append(const Call& call, uint64_t handle, uint64_t offs
     const Append append{.inode = inode, .handle = handle, .offset = offset, .end = end};
     const Next answer = hold_write(call, inode, end);
     // The first part of a write(2) is not stored without the rest.
-    const bool keeps_page = file.open_append == 0 && has_cached_padding(inode) && has_hidden_reader(inode, handle);
+    const bool keeps_page = file.open_append == 0 && has_cached_padding(inode) && has_hidden_reader(inode, 0);
     keeps_page ? confirm_append(append, answer, context) : drop_appended_pages(append, answer, context);
 }
 
@@ -84,8 +84,10 @@ void KernelSizes::drop_appended_pages(const Append& append, const Next& answer, 
     };
     const Next retire = [this, inode, next = retire_padding(inode, append.handle, answer)](Context& turn) {
         note_dropped_pages(inode);
+        end_drop(inode);
         next(turn);
     };
+    begin_drop(inode);
     // A page that is written in part becomes readable only if it was cached before.
     const uint64_t first = page_of(append.offset);
     const bool may_be_cached = std::exchange(file.may_cache_end, false) || bounds_[inode].padding.is_pending();

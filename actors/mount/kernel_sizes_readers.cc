@@ -15,8 +15,6 @@ constexpr size_t kPaddedReadsMax = 256;
 constexpr size_t kAwaitedReadersMax = 1024;
 constexpr uint64_t kReaderPauseUs = 100;
 constexpr uint64_t kReaderPauseMaxUs = 5'000;
-// A reader that gets no CPU time at all must not stop the file's writers for ever.
-constexpr uint64_t kReaderWaitMaxUs = 5'000'000;
 // The way from the reply to the size takes microseconds. The times are rounded down, so this is at least 1 ms.
 constexpr uint64_t kTakenSizeCpuMs = 2;
 // A blocked reader may be waiting for the page of the very write that is held, in its next system call.
@@ -34,39 +32,21 @@ void KernelSizes::note_call(const Call& call) {
     const auto handle = mount_.files.handles().find(call.handle);
     if (handle == mount_.files.handles().end()) return;
     if (const auto found = bounds_.find(handle->second.inode); found != bounds_.end()) {
-        if (auto& idle = found->second.padding.idle_handles; idle && idle->size() < kAwaitedReadersMax)
-            idle->insert(call.handle);
+        Padding& padding = found->second.padding;
+        padding.suspects.erase(call.handle);
+        if (padding.has_orphans() && padding.idle_handles.size() < kAwaitedReadersMax)
+            padding.idle_handles.insert(call.handle);
     }
-}
-
-// Otherwise a program that follows many files would wait for each in turn.
-void KernelSizes::note_invalidation(uint64_t inode, uint64_t kept_bytes, Context& context) {
-    const auto found = bounds_.find(inode);
-    if (found == bounds_.end()) return;
-    Padding& padding = found->second.padding;
-    if (!padding.is_pending() || padding.invalidated == padding.last_reply ||
-        page_of(kept_bytes) > page_of(padding.lowest_end) || !has_hidden_reader(inode, 0))
-        return;
-    padding.invalidated = padding.last_reply;
-    const Next retire = retire_padding(inode, 0, [](Context&) {});
-    const Next dropped = [this, inode, reply = padding.last_reply, retire](Context& turn) {
-        const auto bounds = bounds_.find(inode);
-        if (bounds == bounds_.end() || bounds->second.padding.invalidated != reply) return;
-        if (Padding& now = bounds->second.padding; now.last_reply == reply)
-            now.idle_handles = mount_.calls.handles_in_calls();
-        retire(turn);
-    };
-    mount_.watch.after_queued(dropped, context);
 }
 
 void KernelSizes::send_padded(uint64_t inode, const File::Read& read, Payload bytes, Context& context) {
     Padding& padding = bounds_[inode].padding;
     if (!padding.is_pending()) padding.cached_until = mount_.kernel.completed();
-    if (resizes_.contains(inode)) note_dropped_pages(inode);  // A refresh drops all pages.
+    if (resizes_.contains(inode)) forget_cached_padding(&padding);  // A refresh drops all pages.
     const uint64_t end = read.offset + bytes.size();
-    padding.lowest_end = padding.is_pending() ? std::min(padding.lowest_end, end) : end;
-    padding.idle_handles.reset();
+    padding.last_end = end;
     padding.last_reply = ++padding_events_;
+    note_filler(inode, read, context);
     // Thread 0 is in another PID namespace. Read-ahead can be answered after its thread has moved on.
     const bool may_be_waiting = read.call.thread != 0 && !mount_.calls.has_later_call(read.call, follows_reads);
     if (may_be_waiting && padded_reads_[read.call.thread].call <= read.call.number)
@@ -125,8 +105,13 @@ KernelSizes::Next KernelSizes::retire_padding(uint64_t inode, uint64_t writer, N
 void KernelSizes::note_dropped_pages(uint64_t inode) {
     const auto found = bounds_.find(inode);
     if (found == bounds_.end()) return;
-    found->second.padding.cached_until.reset();
-    found->second.padding.last_drop = ++padding_events_;
+    forget_cached_padding(&found->second.padding);
+    note_orphans(inode);
+}
+
+void KernelSizes::forget_cached_padding(Padding* padding) {
+    padding->cached_until.reset();
+    padding->last_drop = ++padding_events_;
 }
 
 bool KernelSizes::has_cached_padding(uint64_t inode) const {
@@ -170,23 +155,24 @@ void KernelSizes::await_readers(uint64_t inode, uint64_t writer, const Next& nex
             found->second.padding.cached_until = completed;
         next(turn);
     };
-    std::set<uint64_t> idle = bounds_[inode].padding.idle_handles.value_or(std::set<uint64_t>());
+    const Next await = [this, inode, writer, settle](Context& turn) { await_threads(inode, writer, settle, turn); };
+    after_suspects(inode, writer, await, context);
+}
+
+void KernelSizes::await_threads(uint64_t inode, uint64_t writer, const Next& next, Context& context) {
+    const auto bounds = bounds_.find(inode);
+    if (bounds == bounds_.end()) return next(context);
+    const Padding& padding = bounds->second.padding;
+    std::set<uint64_t> idle = padding.has_orphans() ? padding.idle_handles : std::set<uint64_t>();
     idle.merge(mount_.calls.handles_in_calls());
     idle.insert(writer);
     const std::set<uint32_t> threads = readers_of(inode, idle);
-    if (threads.empty() || planted("size-grows-under-cached-page")) return settle(context);
-    if (!has_warned_of_hidden_readers_ && has_hidden_reader(inode, writer)) {
-        has_warned_of_hidden_readers_ = true;
-        context.warn(
-            "Files grow with a delay while programs outside the mount's PID namespace read them; run the mount in "
-            "their namespace",
-            {{"inode", inode}});
-    }
+    if (threads.empty() || planted("size-grows-under-cached-page")) return next(context);
     pb::ForgetCached request;
     request.mutable_step()->set_kind(pb::InodeStep::AWAIT_READERS);
     request.mutable_step()->set_inode(inode);
     request.mutable_step()->mutable_threads()->Add(threads.begin(), threads.end());
-    const auto awaited = [settle](const Message&, Context& turn) { settle(turn); };
+    const auto awaited = [next](const Message&, Context& turn) { next(turn); };
     mount_.requests.ask_kernel(std::move(request), awaited, context, kNoTimeoutUs);
 }
 

@@ -77,7 +77,18 @@ void MountCalls::on_kernel_call(Message message, Context& context) {
     if (call.is_own && request.has_change())
         return mount_.sizes.hold_lock(call, inode_changed_by(request.change()), context);
     if (call.is_own && mount_.sizes.answer_step_lookup(call, asked, context)) return;
+    if (request.is_eviction() && asked.path().empty() && mount_.sizes.answer_eviction(call, asked.inode(), context))
+        return;
     if (call.is_own && asked.path().empty() && mount_.sizes.answer_refresh(call, asked.inode(), context)) return;
+    const uint64_t evicted = mount_.sizes.evict_for(request, context);
+    if (evicted == 0) return admit(call, std::move(message), context);
+    const auto held = std::make_shared<Message>(std::move(message));
+    mount_.sizes.after_eviction(
+        evicted, [this, call, held](Context& turn) { admit(call, std::move(*held), turn); }, context);
+}
+
+void MountCalls::admit(const Call& call, Message message, Context& context) {
+    const pb::At& asked = message->kernel_call().question().stat().at();
     const bool asks_for_root = asked.path().empty() && asked.inode() == mount_.kernel.traits().root_inode();
     if (mount_.offline_root.intercept(call, message, context)) return;
     if (!mount_.delegations.intercept(call, message, context)) dispatch(call, std::move(message), context);

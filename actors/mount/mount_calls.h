@@ -42,6 +42,7 @@ class MountCalls : public MountPart {
     bool is_finding_before(uint64_t number) const { return !finding_.empty() && *finding_.begin() < number; }
 
  private:
+    void admit(const Call& call, Message message, Context& context);
     void serve(const Call& call, Message message, Context& context);
     void check_stalled(Context& context);
     void interrupt(const pb::Interrupt& request, Context& context);

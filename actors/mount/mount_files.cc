@@ -299,7 +299,10 @@ void MountFiles::finish_open(const Call& call, uint64_t handle, const pb::Attrib
             mount_.kernel.has_stale_attributes(inode) && !mount_.kernel_attributes.is_unsettled(inode, context);
         reply.set_forget_attributes(is_stale || (is_first_reader && mount_.sizes.is_uncertain(inode)));
     }
-    mount_.calls.answer(call, std::move(reply), context);
+    if (name || reply.keep_pages()) return mount_.calls.answer(call, std::move(reply), context);
+    mount_.calls.end_stall(call);
+    const auto answer = [this, call, reply](Context& turn) { mount_.calls.answer(call, reply, turn); };
+    mount_.sizes.before_drop(inode, answer, context);
 }
 
 void MountFiles::fail_open(const Call& call, uint64_t handle, const pb::Status& status, Context& context) {

@@ -40,12 +40,15 @@ void MountLocks::store_before(const LockStep& step, const Next& next, Context& c
     }
     request.mutable_step()->set_only_if_mapped(threads.size() <= kInspectedThreadsMax);
     request.mutable_step()->mutable_threads()->Add(threads.begin(), threads.end());
-    mount_.sizes.note_dropped_pages(inode);
     const auto written = [this, inode, next](const Message&, Context& turn) {
         mount_.sizes.note_dropped_pages(inode);
         mount_.writes.after_stored(inode, next, turn);
     };
-    mount_.requests.ask_kernel(std::move(request), written, context, kNoTimeoutUs);
+    const auto drop = [this, inode, request, written](Context& turn) {
+        mount_.sizes.note_dropped_pages(inode);
+        mount_.requests.ask_kernel(request, written, turn, kNoTimeoutUs);
+    };
+    mount_.sizes.after_eviction(inode, drop, context);
 }
 
 bool MountLocks::is_held_here(const pb::Lock& presence) const {

@@ -219,7 +219,8 @@ void MountLookups::give_attributes(const Call& call, const pb::Attributes& attri
         file->add_unstored_bytes(&given);
         is_current = is_current && file->is_clean();
     }
-    if (is_current) reply->set_remember_ms(mount_.settings.remember_ms());
+    if (is_current && !mount_.sizes.watches_reads(attributes.inode(), call.since_us))
+        reply->set_remember_ms(mount_.settings.remember_ms());
     if (name != nullptr) {
         mount_.kernel.add_entry(*name, given, is_current);
         mount_.names.offer(call, *name);

@@ -19,7 +19,7 @@ void MountReads::read(const Call& call, const pb::ReadFile& request, Context& co
     file->note_reader(request.handle(), call.thread);
     file->may_cache_end = true;
     if (file->notes_read) note_read(inode, context);
-    const File::Read read{call, request.offset(), request.length(), request.fills_cache()};
+    const File::Read read{call, request.offset(), request.length(), request.fills_cache(), request.handle()};
     const auto go_on = [this, inode, read](Context& turn) {
         if (!mount_.calls.has_ended(read.call)) read_on(mount_.files.at(inode), inode, read, turn);
     };

@@ -1,6 +1,7 @@
 #include "actors/mount/mount_watch.h"
 
 #include <algorithm>
+#include <memory>
 #include <vector>
 
 #include "actors/fs/limits.h"
@@ -101,7 +102,6 @@ void MountWatch::invalidate(uint64_t inode, Context& context, uint64_t kept_byte
     forget(inode, kept_bytes, context);
     if (mount_.kernel.may_be_directory(inode)) mount_.kernel_attributes.drop(inode, context);
     mount_.kernel.invalidate_inode(inode, kept_bytes);
-    mount_.sizes.note_invalidation(inode, kept_bytes, context);
 }
 
 void MountWatch::forget(uint64_t inode, uint64_t kept_bytes, Context& context) {
@@ -141,8 +141,15 @@ void MountWatch::send_invalidations(Context& context) {
     mount_.kernel_attributes.send(context);
     std::optional<pb::ForgetCached> batch = mount_.kernel.take_batch();
     if (!batch) return;
-    const auto done = [this](const Message&, Context& turn) { end_batch(turn); };
-    mount_.requests.ask_kernel(std::move(*batch), done, context, kNoTimeoutUs);
+    const auto kept = std::make_shared<pb::ForgetCached>(std::move(*batch));
+    const auto drop = [this, kept](const Next& dropped, Context& turn) {
+        const auto done = [this, dropped](const Message&, Context& last) {
+            dropped(last);
+            end_batch(last);
+        };
+        mount_.requests.ask_kernel(std::move(*kept), done, turn, kNoTimeoutUs);
+    };
+    mount_.sizes.drop_in_batch(*kept, drop, context);
 }
 
 void MountWatch::end_batch(Context& context) {

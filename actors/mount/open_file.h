@@ -83,6 +83,7 @@ struct OpenFile {
         uint64_t offset = 0;
         uint64_t length = 0;
         bool fills_cache = false;
+        uint64_t handle = 0;
         bool is_last_attempt = false;
     };
 

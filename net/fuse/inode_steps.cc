@@ -30,6 +30,8 @@ namespace sandstore {
 namespace {
 
 constexpr size_t kDescriptorsSearchedMax = 4096;
+constexpr useconds_t kEvictionPauseUs = 50;
+constexpr useconds_t kEvictionMaxUs = 50'000;
 
 // The threads have descriptor tables of their own, which a sanitizer that intercepts open() and close() would confuse.
 int open_privately(const std::string& path, int flags) {
@@ -159,10 +161,11 @@ void InodeSteps::stop(std::function<void()> done) {
     on_idle_ = std::move(done);
 }
 
-bool InodeSteps::has_thread(pid_t thread) {
-    if (unfinished_ == 0) return false;
+std::optional<pb::InodeStep::Kind> InodeSteps::kind_of(pid_t thread) {
+    if (unfinished_ == 0) return std::nullopt;
     const MutexLock lock(mutex_);
-    return thread_ids_.contains(thread);
+    const auto found = thread_kinds_.find(thread);
+    return found == thread_kinds_.end() ? std::nullopt : std::optional(found->second);
 }
 
 void InodeSteps::on_completed(int descriptor, short /*events*/, void* self) {
@@ -209,7 +212,7 @@ void InodeSteps::work(pb::InodeStep::Kind kind) {
     const std::string name_in_proc = std::filesystem::read_symlink("/proc/thread-self", no_proc);
     MutexLock lock(mutex_);
     Pool& pool = pools_.at(kind);
-    thread_ids_.insert(gettid());
+    thread_kinds_[gettid()] = kind;
     while (true) {
         pool.has_jobs.wait(lock, [&]() REQUIRES(mutex_) { return is_ending_ || !pool.jobs.empty(); });
         if (is_ending_) return;
@@ -245,6 +248,11 @@ pb::KernelReply InodeSteps::carry_out(const Job& job) const {
     }
     const int file = open_inode(step);
     if (file < 0) return unreachable_reply();
+    if (step.kind() == pb::InodeStep::EVICT_PAGE) {
+        reply = evict_page(step, file);
+        close_privately(file);
+        return reply;
+    }
     if (step.kind() == pb::InodeStep::LOCK) {
         // This needs no permission on the file. A reader's descriptor may be one of a read-only bind mount.
         constexpr const char* kName = "system.sandstore.lock";
@@ -260,6 +268,32 @@ pb::KernelReply InodeSteps::carry_out(const Job& job) const {
     close_privately(file);
     reply.mutable_attributes()->set_size(facts.stx_size);
     return is_done ? reply : unreachable_reply();
+}
+
+// The read tells whether the page is still there. mincore(2) would miss a page that its reader has not unlocked yet.
+pb::KernelReply InodeSteps::evict_page(const pb::InodeStep& step, int path) const {
+    int file = open_privately(str_cat("/proc/thread-self/fd/", path), O_RDONLY | O_NONBLOCK);
+    if (file < 0 && errno == ENOENT) file = open_privately(path_by_number(step), O_RDONLY | O_NONBLOCK | O_NOFOLLOW);
+    if (file < 0) return unreachable_reply();
+    posix_fadvise(file, 0, 0, POSIX_FADV_RANDOM);
+    const off_t page_bytes = getpagesize();
+    const off_t page = static_cast<off_t>(step.offset()) / page_bytes * page_bytes;
+    pb::KernelReply reply;
+    for (useconds_t paused_us = 0;;) {
+        posix_fadvise(file, page, page_bytes, POSIX_FADV_DONTNEED);
+        char byte = 0;
+        const long count = syscall(SYS_pread64, file, &byte, 1, page);
+        if (count < 0 && errno == kUncachedError) break;
+        if (count != 1 || paused_us >= kEvictionMaxUs) {
+            reply.mutable_status()->set_code(count == 1 ? pb::STATUS_EAGAIN : pb::STATUS_ENOENT);
+            break;
+        }
+        const useconds_t pause_us = std::max(paused_us / 2, kEvictionPauseUs);
+        usleep(pause_us);
+        paused_us += pause_us;
+    }
+    close_privately(file);
+    return reply;
 }
 
 // A reader's descriptor needs no lookup, and also leads to a file that has lost its name.

@@ -5,10 +5,12 @@
 #include <sys/types.h>
 
 #include <array>
+#include <cerrno>
 #include <chrono>
+#include <cstdint>
 #include <deque>
 #include <functional>
-#include <set>
+#include <optional>
 #include <string>
 #include <thread>
 #include <vector>
@@ -26,6 +28,10 @@ class InodeSteps {
  public:
     using Done = std::function<void(pb::KernelReply reply)>;
 
+    // The door must answer the open of EVICT_PAGE itself with this handle, and fail its reads with this error.
+    static constexpr uint64_t kEvictionHandle = UINT64_MAX;
+    static constexpr int kUncachedError = ENODATA;
+
     // The session must be mounted on `directory` and outlive this object. Throws std::runtime_error on failure.
     InodeSteps(event_base* base, fuse_session* session, std::string directory);
     ~InodeSteps();  // Waits for the steps in progress, so the file system must be unmounted or idle.
@@ -35,7 +41,7 @@ class InodeSteps {
     void run(pb::InodeStep step, Done done);  // Calls `done` on the loop.
     // Makes later steps fail, and calls `done` when none is in progress.
     void stop(std::function<void()> done);
-    bool has_thread(pid_t thread);
+    std::optional<pb::InodeStep::Kind> kind_of(pid_t thread);  // Nothing: it is not one of the steps' threads.
     bool is_idle() const { return unfinished_ == 0; }
 
  private:
@@ -60,6 +66,7 @@ class InodeSteps {
     void add_thread(pb::InodeStep::Kind kind) REQUIRES(mutex_);
     void work(pb::InodeStep::Kind kind);
     pb::KernelReply carry_out(const Job& job) const;
+    pb::KernelReply evict_page(const pb::InodeStep& step, int path) const;
     int open_inode(const pb::InodeStep& step) const;
     std::string path_by_number(const pb::InodeStep& step) const;
 
@@ -77,7 +84,7 @@ class InodeSteps {
     ThreadMutex mutex_;
     std::array<Pool, pb::InodeStep::Kind_ARRAYSIZE> pools_ GUARDED_BY(mutex_);
     std::vector<Job> finished_ GUARDED_BY(mutex_);
-    std::set<pid_t> thread_ids_ GUARDED_BY(mutex_);
+    std::map<pid_t, pb::InodeStep::Kind> thread_kinds_ GUARDED_BY(mutex_);
     // Running drops that end at a locked page, with their threads in /proc.
     std::map<Job*, std::string> impatient_ GUARDED_BY(mutex_);
     bool is_ending_ GUARDED_BY(mutex_) = false;

@@ -222,6 +222,13 @@ void statfs(fuse_req_t request, fuse_ino_t inode) {
 
 // --- Open files ------------------------------------------------------------------------------------------------------
 
+// Answers a call that InodeStep.EVICT_PAGE has made with its own descriptor.
+bool ends_eviction_call(fuse_req_t request, const fuse_file_info& info, int error) {
+    if (info.fh != InodeSteps::kEvictionHandle) return false;
+    fuse_reply_err(request, error);
+    return true;
+}
+
 void fill_open(int flags, pb::OpenFile* open) {
     open->set_truncate((flags & O_TRUNC) != 0);
     open->set_append((flags & O_APPEND) != 0);
@@ -230,6 +237,13 @@ void fill_open(int flags, pb::OpenFile* open) {
 }
 
 void open(fuse_req_t request, fuse_ino_t inode, fuse_file_info* info) {
+    if (door_of(request).is_evicting(fuse_req_ctx(request)->pid)) {
+        info->fh = InodeSteps::kEvictionHandle;
+        info->keep_cache = 1;
+        info->noflush = 1;
+        fuse_reply_open(request, info);
+        return;
+    }
     pb::KernelCall call = call_of(request);
     call.mutable_open()->set_inode(inode);
     fill_open(info->flags, call.mutable_open());
@@ -252,6 +266,7 @@ void create(fuse_req_t request, fuse_ino_t parent, const char* name, mode_t mode
 }
 
 void read(fuse_req_t request, fuse_ino_t, size_t size, off_t offset, fuse_file_info* info) {
+    if (ends_eviction_call(request, *info, InodeSteps::kUncachedError)) return;
     pb::KernelCall call = call_of(request);
     call.mutable_read()->set_handle(info->fh);
     call.mutable_read()->set_offset(static_cast<uint64_t>(offset));
@@ -281,6 +296,7 @@ void write(fuse_req_t request, fuse_ino_t inode, const char* bytes, size_t size,
 }
 
 void flush(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
+    if (ends_eviction_call(request, *info, 0)) return;
     pb::KernelCall call;
     call.mutable_flush()->set_handle(info->fh);
     call.mutable_flush()->set_lock_owner(info->lock_owner);
@@ -288,6 +304,7 @@ void flush(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
 }
 
 void release(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
+    if (ends_eviction_call(request, *info, 0)) return;
     pb::KernelCall call;
     call.mutable_close()->set_handle(info->fh);
     call.mutable_close()->set_unlock(info->flock_release != 0);

@@ -142,8 +142,11 @@ void KernelDoor::process(char* request, size_t bytes) {
 uint64_t KernelDoor::ask(pb::KernelCall call, Payload bytes, Answer answer) {
     const uint64_t number = next_call_++;
     call.set_call(number);
-    call.set_is_own((call.has_question() || call.has_change()) &&
-                    steps_->has_thread(static_cast<pid_t>(call.thread())));
+    if (call.has_question() || call.has_change()) {
+        const std::optional<pb::InodeStep::Kind> step = steps_->kind_of(static_cast<pid_t>(call.thread()));
+        call.set_is_own(step.has_value());
+        call.set_is_eviction(step == pb::InodeStep::EVICT_PAGE);
+    }
     const uint64_t timeout_us = call.has_write_back() ? options_.write_back_us : kForEverUs;
     ++unanswered_;
     if (call.lock().wait()) lock_requests_.emplace(number, request_);

@@ -86,6 +86,7 @@ class KernelDoor final : public Port {
     void interrupt(uint64_t call, pid_t thread);  // The call's thread has a signal.
     unsigned max_read_bytes() const;              // The option max_read; 0 without it.
     uint64_t inode_of(uint64_t node) const;       // The kernel calls the mounted directory 1, whatever its inode.
+    bool is_evicting(pid_t thread) { return steps_->kind_of(thread) == pb::InodeStep::EVICT_PAGE; }
     uint32_t generation() const { return options_.generation; }
     const std::string& handover_address() const { return options_.handover_address; }
     void begin();  // Sends the KernelTraits to the MountActor.

@@ -2,11 +2,14 @@
 
 Some fail only on an older kernel, or one that preempts system calls. `make test-long PART=preemption` has both."""
 import itertools
+import mmap
 import os
 import random
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from pathlib import Path
 
 # isort: split
 from harness import long_running, main
@@ -32,15 +35,38 @@ class TwoMounts(MountTest):
 
 
 class Readers(TwoMounts):
-    def grow_under_preempted_readers(self, grow):
-        """Readers keep reading the cached last page, and lose their CPU at a random instruction while `grow` runs."""
-        put(self.there, LINE)
-        done, zeros, reads = FORK.RawValue("b"), FORK.RawValue("i"), FORK.RawValue("q")
-        cpu = min(os.sched_getaffinity(0))
+    def make_stall(self, readers):
+        """Returns a context manager, at whose start the readers lose their CPU at a random instruction."""
+        cpus = os.sched_getaffinity(readers[0].pid)
         wanted, taken = FORK.Semaphore(0), FORK.Semaphore(0)
 
+        def preempt():
+            os.sched_setaffinity(0, cpus)
+            os.sched_setscheduler(0, os.SCHED_FIFO, os.sched_param(1))
+            while wanted.acquire():
+                taken.release()
+                end = time.monotonic() + 0.1
+                while time.monotonic() < end:
+                    pass
+
+        @contextmanager
+        def stalled():
+            wanted.release()
+            self.assertTrue(taken.acquire(timeout=60))
+            yield
+
+        rival = FORK.Process(target=preempt)
+        rival.start()
+        self.addCleanup(rival.join)
+        self.addCleanup(rival.kill)
+        return stalled
+
+    def grow_under_preempted_readers(self, grow):
+        """Readers keep reading the cached last page, and stall while `grow` runs."""
+        put(self.there, LINE)
+        done, zeros, reads = FORK.RawValue("b"), FORK.RawValue("i"), FORK.RawValue("q")
+
         def keep_reading():
-            os.sched_setaffinity(0, {cpu})
             file = os.open(self.here, os.O_RDONLY)
             while not done.value:
                 end = os.fstat(file).st_size - 1
@@ -48,30 +74,21 @@ class Readers(TwoMounts):
                     zeros.value += 1
                 reads.value += 1
 
-        def preempt():
-            os.sched_setaffinity(0, {cpu})
-            os.sched_setscheduler(0, os.SCHED_FIFO, os.sched_param(1))
-            while wanted.acquire() and not done.value:
-                taken.release()
-                end = time.monotonic() + 0.1
-                while time.monotonic() < end:
-                    pass
-
-        children = [FORK.Process(target=target) for target in [preempt] + [keep_reading] * 8]
-        for child in children:
-            child.start()
+        readers = [FORK.Process(target=keep_reading) for _ in range(8)]
         try:
+            for reader in readers:
+                reader.start()
+                os.sched_setaffinity(reader.pid, {min(os.sched_getaffinity(0))})
+            stalled = self.make_stall(readers)
             for _ in range(4 * ROUNDS):
                 time.sleep(0.2)
-                wanted.release()
-                self.assertTrue(taken.acquire(timeout=60))
-                grow()
+                with stalled():
+                    grow()
         finally:
             done.value = True
-            wanted.release()
-            for child in children:
-                child.join()
-        self.assertEqual([child.exitcode for child in children], [0] * len(children))
+            for reader in readers:
+                reader.join()
+        self.assertEqual([reader.exitcode for reader in readers], [0] * len(readers))
         self.assertGreater(reads.value, 0)
         self.assertEqual(zeros.value, 0)
 
@@ -111,14 +128,53 @@ class HiddenReaders(Readers):
     def mount_here(self):
         return self.mount_in_container(self.nodes, "here")
 
-    def test_a_reader_does_not_make_each_append_wait(self):
+    def test_a_follower_gets_local_and_remote_appends(self):
         put(self.here, LINE)
         reader, log = self.opened(self.here, os.O_RDONLY), self.opened(self.here, os.O_WRONLY | os.O_APPEND)
-        for number in range(100):
+        for number in range(300):  # They cross a page boundary.
             self.assertEqual(os.read(reader, 100), LINE)
-            os.write(log, LINE)
-            # An append that has waited for its reader instead is still buffered.
-            self.assertEqual(os.stat(self.there).st_size, (number + 2) * len(LINE))
+            if number % 3:
+                os.write(log, LINE)
+                os.fsync(log)
+            else:
+                self.append_there()
+                get(self.here)
+
+    def test_a_file_grows_while_its_last_page_is_mapped(self):
+        put(self.here, LINE)
+        with mmap.mmap(self.opened(self.here, os.O_RDONLY), 0, prot=mmap.PROT_READ) as mapped:
+            self.assertEqual(mapped[:], LINE)
+            self.append_there()
+            self.assertEqual(get(self.here), 2 * LINE)
+
+
+class LimitedReaders(HiddenReaders):
+    """The readers' container has used up its CPU limit, and stands still for much longer than a time slice."""
+
+    def make_stall(self, readers):
+        group = Path(self.nodes.folder) / "cgroup"
+        group.mkdir()
+        checked("mount", "-t", "cgroup2", "none", group)
+        self.addCleanup(checked, "umount", group)
+        (group / "cgroup.subtree_control").write_text("+cpu")
+        limited = group / f"sandstore-test-{os.getpid()}"
+        limited.mkdir()
+        self.addCleanup(limited.rmdir)
+        for reader in readers:
+            (limited / "cgroup.procs").write_text(str(reader.pid))
+
+        @contextmanager
+        def stalled():
+            (limited / "cpu.max").write_text("1000 1000000")
+            time.sleep(0.05)
+            release = threading.Timer(1, (limited / "cpu.max").write_text, ["max"])
+            release.start()
+            try:
+                yield
+            finally:
+                release.join()
+
+        return stalled
 
 
 class Races(TwoMounts):

@@ -122,12 +122,14 @@ void MountRun::appended_beside_hidden_reader() {
     require(two_->read(reader).bytes == content, "a reader missed an append");
     require(two_->hidden_waits == waits_before_poll, "a poll waited for a page that was dropped long ago");
     const uint64_t last_page = content.size() / SimKernel::kPageBytes;
-    two_->begin_slow_read(reader, last_page, true, kSecond / 6);
+    two_->begin_slow_read(reader, last_page, true, 2 * kSecond);
     // This append races with the mount's own.
     pb::ClientWrite other;
     other.mutable_at()->set_path(path);
     other.set_append(true);
-    cluster_.ask("client-3", message_of(other, Payload(std::string("other"))), 10 * kSecond, [](const Message&) {});
+    two_->before_next_write = [this, other] {
+        cluster_.ask("client-3", message_of(other, Payload(std::string("other"))), 10 * kSecond, [](const Message&) {});
+    };
     require_ok(two_->write(log, 0, "own"), "append");
     const std::string seen = two_->end_slow_read();
     runtime.run_for(kSecond);

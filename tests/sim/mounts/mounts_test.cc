@@ -61,9 +61,15 @@ TEST(SimMounts, a_hidden_reader_sees_no_padding_unless_a_bug_is_injected) {
         planted_fault.clear();
     }
     EXPECT_TRUE(with_bug.contains("a slow reader got an append at the wrong offset"));
-    for (const auto scenario : {&MountRun::appended_under_slow_reader, &MountRun::grown_under_slow_reader}) {
-        planted_fault = "size-grows-under-hidden-reader";
-        EXPECT_EQ(MountRun(kHidingSeed).run(kScenariosPerSeed, scenario), "a slow reader got zeros that nobody wrote");
+    EXPECT_EQ(MountRun(kHidingSeed).run(kScenariosPerSeed, &MountRun::appended_under_slow_reader), "");
+    for (const auto scenario : {&MountRun::extended_under_slow_reader, &MountRun::grown_under_slow_reader}) {
+        for (const char* bug :
+             {"size-grows-under-hidden-reader", "padded-page-dropped-in-use", "suspected-reader-not-awaited"}) {
+            planted_fault = bug;
+            EXPECT_EQ(MountRun(kHidingSeed).run(kScenariosPerSeed, scenario),
+                      "a slow reader got zeros that nobody wrote")
+                << bug;
+        }
         planted_fault.clear();
         EXPECT_EQ(MountRun(kHidingSeed).run(kScenariosPerSeed, scenario), "");
     }

@@ -496,6 +496,12 @@ std::string SimKernel::read_first_page(const File& file) {
 pb::StatusCode SimKernel::write(const File& file, uint64_t offset, const std::string& bytes) {
     Inode& inode = inodes_.at(file.inode);
     try_handover();
+    if ((file.flags & kAppend) != 0 && !shows_threads_) {  // Only a hidden reader makes the mount hold this call.
+        pb::KernelCall asked;
+        asked.mutable_question()->mutable_get_extended_attribute()->mutable_at()->set_inode(file.inode);
+        asked.mutable_question()->mutable_get_extended_attribute()->set_name("security.capability");
+        await(begin(std::move(asked)));
+    }
     const auto has_locks = [&] {
         if ((file.flags & kAppend) != 0) offset = inode.attributes.size();
         const auto page = inode.reading.lower_bound(offset / kPageBytes);
@@ -503,6 +509,7 @@ pb::StatusCode SimKernel::write(const File& file, uint64_t offset, const std::st
     };
     if (!has_locks() && !cluster_.runtime().run_until(has_locks, kAnswerUs))
         throw MountViolation("a write never got the locks of its inode and pages");
+    if (before_next_write) std::exchange(before_next_write, nullptr)();
     inode.write_end = offset + bytes.size();
     for (uint64_t at = offset; at < offset + bytes.size() && bytes.size() <= 64 * kPageBytes; ++at) {
         const bool is_whole = at % kPageBytes == 0 && at + kPageBytes <= offset + bytes.size();

@@ -68,6 +68,7 @@ class SimKernel final : public Port {
     struct SlowRead {
         uint64_t inode = 0;
         uint64_t page = 0;
+        uint64_t fill = 0;                  // Inode::fills of that page when the thread took it.
         bool was_cached = false;            // Otherwise the thread has filled the page.
         std::string bytes;                  // Of its page, which gets the writes for as long as it is cached.
         std::optional<std::string> copied;  // What the program got.
@@ -134,6 +135,8 @@ class SimKernel final : public Port {
     // If set, threads compute instead of sleeping between their calls, and have used this much CPU time.
     std::optional<uint64_t> busy_threads_cpu_ms;
     uint64_t hidden_waits = 0;        // How often the mount has waited for readers that it cannot see.
+    // Runs once, when a write has its locks.
+    std::function<void()> before_next_write;
     uint64_t write_delay_us = 0;      // Between the reply to a write and the moment at which its thread sets the size.
     bool refuses_inode_lock = false;  // As if the mount's user had no permission to write the file.
 
@@ -149,6 +152,7 @@ class SimKernel final : public Port {
         uint64_t references = 0;  // Entries, open files and path walks.
         uint64_t descriptors = 0;
         std::map<uint64_t, std::string> pages;
+        std::map<uint64_t, uint64_t> fills;  // How often each page was read.
         std::set<uint64_t> dirty;
         File writer;                        // Used for writeback.
         std::set<uint64_t> reading;         // Locked pages.
@@ -192,6 +196,9 @@ class SimKernel final : public Port {
     Message call(pb::KernelCall request, Payload bytes = {});
     uint64_t now_us();  // By the machine's clock.
     void probe_threads(const Message& request);
+    using Evicted = std::function<void(pb::StatusCode code)>;
+    void run_eviction(uint64_t inode, uint64_t page, const Evicted& done);
+    void evict_page(uint64_t inode, uint64_t page, uint64_t deadline_us, const Evicted& done);
     void await_slow_read(std::function<void()> done);
     uint64_t until(const pb::KernelReply& reply);
     void set_entry(const Name& name, uint64_t inode);

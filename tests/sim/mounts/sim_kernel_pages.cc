@@ -82,6 +82,7 @@ void SimKernel::begin_fill(const File& file, uint64_t page, Done done, uint32_t 
             inode.attributes.set_size(end);
             inode.version = ++version_;
         }
+        ++inode.fills[page];
         (inode.pages[page] = reply.payload.to_string()).resize(kPageBytes);
         check_pages(file.inode);
         done(reply);

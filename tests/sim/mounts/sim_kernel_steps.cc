@@ -9,6 +9,12 @@
 
 namespace sandstore {
 
+namespace {
+
+constexpr uint64_t kEvictionMaxUs = 50'000;
+
+}  // namespace
+
 void SimKernel::begin_lookup(const Name& name, bool is_own, const Found& found) {
     const auto cached = entries_.find(name);
     const uint64_t revalidated = cached == entries_.end() ? 0 : cached->second;
@@ -72,7 +78,7 @@ void SimKernel::run_step(const Message& request) {
     const auto run = [this, done, step = request->forget_cached().step()] {
         if (step.kind() == pb::InodeStep::DROP_PAGES) return run_drop(step, [done] { done({}); });
         if (step.kind() == pb::InodeStep::AWAIT_READERS) return await_slow_read([done] { done({}); });
-        open_for_step(step, [this, done, kind = step.kind()](uint64_t inode) {
+        open_for_step(step, [this, done, kind = step.kind(), page = step.offset() / kPageBytes](uint64_t inode) {
             pb::KernelReply reply;
             if (inode == 0) {
                 reply.mutable_status()->set_code(pb::STATUS_ENOENT);
@@ -83,6 +89,14 @@ void SimKernel::run_step(const Message& request) {
                 unreference(inode);
                 done(reply);
             };
+            if (kind == pb::InodeStep::EVICT_PAGE) {
+                return run_eviction(inode, page, [this, done, inode](pb::StatusCode code) {
+                    unreference(inode);
+                    pb::KernelReply result;
+                    result.mutable_status()->set_code(code);
+                    done(result);
+                });
+            }
             if (kind == pb::InodeStep::PROBE) return close(message_of(reply));
             if (kind == pb::InodeStep::REFRESH) return begin_getattr(inode, true, close);
             if (refuses_inode_lock) return close(message_of(reply));
@@ -103,6 +117,34 @@ void SimKernel::run_lock(uint64_t inode, const Done& done) {
         --inodes_.at(inode).lock_steps;
         done(reply);
     });
+}
+
+// The open checks the permissions.
+void SimKernel::run_eviction(uint64_t inode, uint64_t page, const Evicted& done) {
+    const auto evict = [this, inode, page, done] { evict_page(inode, page, now_us() + kEvictionMaxUs, done); };
+    if (inodes_.at(inode).attributes_until_us > now_us()) return evict();
+    pb::KernelCall request;
+    request.set_is_own(true);
+    request.set_is_eviction(true);
+    request.mutable_question()->mutable_stat()->mutable_at()->set_inode(inode);
+    begin(std::move(request), {},
+          [this, evict, version = version_](const Message& reply) { adopt(reply->kernel_reply(), version, evict); });
+}
+
+void SimKernel::evict_page(uint64_t inode, uint64_t page, uint64_t deadline_us, const Evicted& done) {
+    Inode& cached = inodes_.at(inode);
+    if (page * kPageBytes >= cached.attributes.size()) return done(pb::STATUS_ENOENT);
+    const bool has_reader = slow_read_.inode == inode && slow_read_.page == page && !slow_read_.copied &&
+                            slow_read_.fill == cached.fills[page];
+    const bool has_writer = cached.write_end && *cached.write_end > page * kPageBytes;
+    const bool is_used = cached.pages.contains(page) && (has_reader || has_writer || cached.dirty.contains(page));
+    if (!is_used && !cached.reading.contains(page)) {
+        cached.pages.erase(page);
+        return done(pb::STATUS_OK);
+    }
+    if (is_used && now_us() >= deadline_us) return done(pb::STATUS_EAGAIN);
+    cluster_.runtime().schedule(
+        1000, [this, inode, page, deadline_us, done] { evict_page(inode, page, deadline_us, done); }, id_);
 }
 
 void SimKernel::run_drop(const pb::InodeStep& step, std::function<void()> done) {

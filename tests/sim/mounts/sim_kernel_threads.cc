@@ -88,10 +88,14 @@ void SimKernel::begin_slow_read(const File& file, uint64_t page, bool was_cached
     };
     const auto fill = [&](const Done& done) {
         const auto filled = [&, done](const Message& reply) {
-            const std::string& bytes = inodes_.at(file.inode).pages[page];
-            slow_read_ = {.inode = file.inode, .page = page, .was_cached = was_cached, .bytes = bytes};
+            Inode& inode = inodes_.at(file.inode);
+            slow_read_ = {.inode = file.inode,
+                          .page = page,
+                          .fill = inode.fills[page],
+                          .was_cached = was_cached,
+                          .bytes = inode.pages[page]};
             storing_.insert(thread);
-            cluster_.runtime().schedule(shows_threads_ ? delay_us : delay_us % kHiddenThreadWaitUs, copy, id_);
+            cluster_.runtime().schedule(delay_us, copy, id_);
             done(reply);
         };
         begin_fill(file, page, filled, filler);

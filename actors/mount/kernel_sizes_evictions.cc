@@ -1,0 +1,219 @@
+// Rule 11 of kernel_sizes.h: evicting a padded page, which proves that no hidden reader has it.
+#include <algorithm>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "actors/mount/mount.h"
+#include "runtime/planted.h"
+
+namespace sandstore {
+
+namespace {
+
+// The step looks the file up, which can wait for the cluster or for the very call that is held.
+constexpr uint64_t kEvictionTimeoutUs = 1'000'000;
+// A reader can fill the page again after each eviction.
+constexpr uint32_t kEvictionRoundsMax = 4;
+constexpr uint64_t kSuspectPauseUs = 1'000;
+
+}  // namespace
+
+// --- Evicting
+
+bool KernelSizes::evict(uint64_t inode, Context& context) {
+    if (evictions_.contains(inode)) return true;
+    const auto found = bounds_.find(inode);
+    if (found == bounds_.end() || planted("padded-page-dropped-in-use")) return false;
+    const Padding& padding = found->second.padding;
+    if (!padding.is_pending() || padding.last_attempt == padding.last_reply || !has_hidden_reader(inode, 0))
+        return false;
+    evictions_.try_emplace(inode);
+    send_eviction(inode, 1, context);
+    return true;
+}
+
+void KernelSizes::after_eviction(uint64_t inode, Next next, Context& context) {
+    evict(inode, context) ? evictions_.at(inode).push_back(std::move(next)) : next(context);
+}
+
+void KernelSizes::send_eviction(uint64_t inode, uint32_t round, Context& context) {
+    const Padding& padding = bounds_.at(inode).padding;
+    pb::ForgetCached request;
+    pb::InodeStep& step = *request.mutable_step();
+    step.set_kind(pb::InodeStep::EVICT_PAGE);
+    step.set_inode(inode);
+    step.set_offset(padding.last_end);
+    step.set_path(mount_.kernel.path_of(inode));
+    const auto ended = [this, inode, round, reply = padding.last_reply](const Message& result, Context& turn) {
+        const pb::StatusCode code =
+            result->has_kernel_reply() ? result->kernel_reply().status().code() : pb::STATUS_DEADLINE_EXCEEDED;
+        if (const auto found = bounds_.find(inode); found != bounds_.end()) {
+            Padding& now = found->second.padding;
+            if (code == pb::STATUS_OK) {
+                now.evicted = reply;
+                if (!now.has_orphans()) now.retired = std::max(now.retired, reply);
+                if (now.last_reply > reply && round < kEvictionRoundsMax) return send_eviction(inode, round + 1, turn);
+            }
+            now.last_attempt = now.last_reply;
+            if (!now.is_pending()) now.suspects.clear();
+            // A write has its page until the reply.
+            const bool may_be_held = code == pb::STATUS_EAGAIN || code == pb::STATUS_DEADLINE_EXCEEDED;
+            if (may_be_held && found->second.unanswered_end == 0) suspect_all_readers(inode, turn);
+        }
+        const auto waiting = evictions_.extract(inode);
+        for (const Next& next : waiting.mapped()) next(turn);
+        if (resizes_.contains(inode)) advance(inode, turn);
+    };
+    mount_.requests.ask_kernel(std::move(request), ended, context, kEvictionTimeoutUs);
+}
+
+// The kernel only checks the permissions that it already has. So this needs neither the cluster nor a new size.
+bool KernelSizes::answer_eviction(const Call& call, uint64_t inode, Context& context) {
+    const std::optional<pb::Attributes> attributes = mount_.kernel.last_attributes(inode);
+    if (!attributes || !bounds_.contains(inode)) return false;
+    pb::KernelReply reply;
+    *reply.mutable_attributes() = *attributes;
+    reply.mutable_attributes()->set_links(1);
+    reply.mutable_attributes()->set_size(bounds_.at(inode).latest);
+    reply.set_forget_attributes(true);
+    mount_.calls.answer(call, std::move(reply), context);
+    return true;
+}
+
+// --- Dropping
+
+void KernelSizes::before_drop(uint64_t inode, Next next, Context& context) {
+    const auto evicted = [this, inode, next = std::move(next)](Context& turn) {
+        note_orphans(inode);
+        next(turn);
+    };
+    after_eviction(inode, evicted, context);
+}
+
+// A write keeps its page in use until the reply, so the page is evicted before an append takes it.
+uint64_t KernelSizes::evict_for(const pb::KernelCall& request, Context& context) {
+    const pb::Mutation& change = request.change();
+    const auto& attribute = request.question().get_extended_attribute();
+    uint64_t inode = 0;
+    if (change.set_attributes().has_size() || change.has_change_range() || change.has_clone_range()) {
+        inode = inode_changed_by(change);
+        before_drop(
+            inode, [](Context&) {}, context);
+    } else if (attribute.name() == "security.capability" && has_appender(attribute.at().inode())) {
+        inode = attribute.at().inode();
+        evict(inode, context);
+    }
+    return evictions_.contains(inode) ? inode : 0;
+}
+
+void KernelSizes::drop_in_batch(const pb::ForgetCached& batch, const Drop& drop, Context& context) {
+    std::vector<uint64_t> inodes;
+    for (const pb::Changes::Change& change : batch.changes()) {
+        if (change.name().empty() && change.kept_bytes() != UINT64_MAX && bounds_.contains(change.inode()))
+            inodes.push_back(change.inode());
+    }
+    const Next dropped = [this, inodes](Context& turn) {
+        for (const uint64_t inode : inodes) {
+            end_drop(inode);
+            outwait_orphans(inode, turn);
+        }
+    };
+    const auto left = std::make_shared<size_t>(inodes.size() + 1);
+    const Next arrive = [left, drop, dropped](Context& turn) {
+        if (--*left == 0) drop(dropped, turn);
+    };
+    for (const uint64_t inode : inodes) {
+        const auto evicted = [this, inode, arrive](Context& turn) {
+            begin_drop(inode);
+            arrive(turn);
+        };
+        after_eviction(inode, evicted, context);
+    }
+    arrive(context);
+}
+
+void KernelSizes::begin_drop(uint64_t inode) {
+    drops_.insert(inode);
+    note_orphans(inode);
+}
+
+void KernelSizes::end_drop(uint64_t inode) {
+    drops_.erase(drops_.find(inode));
+}
+
+void KernelSizes::note_orphans(uint64_t inode) {
+    const auto found = bounds_.find(inode);
+    if (found == bounds_.end()) return;
+    Padding& padding = found->second.padding;
+    if (!padding.is_pending() || padding.evicted == padding.last_reply || readers_of(inode, {}).empty()) return;
+    if (std::exchange(padding.orphaned, padding.last_reply) != padding.last_reply) padding.idle_handles.clear();
+}
+
+// Otherwise a program that follows many files would wait for each in turn.
+void KernelSizes::outwait_orphans(uint64_t inode, Context& context) {
+    const auto found = bounds_.find(inode);
+    if (found == bounds_.end() || !found->second.padding.has_orphans() || !has_hidden_reader(inode, 0)) return;
+    const auto released = [this, inode, reply = found->second.padding.orphaned](Context&) {
+        const auto bounds = bounds_.find(inode);
+        if (bounds == bounds_.end() || bounds->second.padding.orphaned != reply) return;
+        Padding& padding = bounds->second.padding;
+        padding.orphaned = 0;
+        padding.retired = std::max(padding.retired, padding.evicted);
+    };
+    await_readers(inode, 0, released, context);
+}
+
+// --- Suspects
+
+void KernelSizes::note_filler(uint64_t inode, const File::Read& read, Context& context) {
+    Bounds& bounds = bounds_.at(inode);
+    const auto resize = resizes_.find(inode);
+    const bool is_resized = resize != resizes_.end() && (resize->second.attempt || resize->second.steps != 0);
+    const bool is_dropped = is_resized || drops_.contains(inode) || bounds.truncations > 0;
+    if (is_dropped) note_orphans(inode);
+    bounds.padding.suspects.erase(read.handle);  // It has let go of the earlier page.
+    if (!mount_.names.is_hidden(read.call.thread) || (!is_dropped && !bounds.coming_write)) return;
+    bounds.padding.suspects[read.handle] = context.now_us();
+    // The kernel would ignore a refresh. It has dropped the attributes for that anyway.
+    if (is_resized) return;
+    mount_.kernel_attributes.drop(inode, context);
+    mount_.kernel_attributes.send(context);
+}
+
+void KernelSizes::suspect_all_readers(uint64_t inode, const Context& context) {
+    const File* file = mount_.files.find_file(inode);
+    if (file == nullptr) return;
+    for (const auto& [handle, thread] : file->openers) {
+        if (mount_.names.is_hidden(thread) && mount_.files.handles().at(handle).reads)
+            bounds_.at(inode).padding.suspects[handle] = context.now_us();
+    }
+}
+
+std::set<uint64_t> KernelSizes::suspects_of(uint64_t inode, uint64_t now_us) const {
+    std::set<uint64_t> handles;
+    const auto found = bounds_.find(inode);
+    if (found == bounds_.end() || planted("suspected-reader-not-awaited")) return handles;
+    for (const auto& [handle, since_us] : found->second.padding.suspects) {
+        if (now_us < since_us + kReaderWaitMaxUs && mount_.files.handles().contains(handle)) handles.insert(handle);
+    }
+    return handles;
+}
+
+bool KernelSizes::watches_reads(uint64_t inode, uint64_t now_us) const {
+    const auto resize = resizes_.find(inode);
+    const bool is_refreshed = resize != resizes_.end() && resize->second.steps != 0;
+    return (is_refreshed && has_hidden_reader(inode, 0)) || !suspects_of(inode, now_us).empty();
+}
+
+void KernelSizes::after_suspects(uint64_t inode, uint64_t writer, const Next& next, Context& context) {
+    std::set<uint64_t> suspects = suspects_of(inode, context.now_us());
+    for (const uint64_t handle : mount_.calls.handles_in_calls()) suspects.erase(handle);
+    suspects.erase(writer);
+    if (suspects.empty()) return next(context);
+    mount_.requests.after(
+        kSuspectPauseUs, [this, inode, writer, next](Context& turn) { after_suspects(inode, writer, next, turn); },
+        context);
+}
+
+}  // namespace sandstore
