@@ -124,7 +124,15 @@ std::string lost_since_count(const LedCluster& cluster) {
 }
 
 // The lines of a status are not taken at one moment, so a node can have returned after the leader wrote its own.
+// The count also takes a node that is still starting for one that is away, and assumes that it has its replicas.
 bool has_returned_since_count(const LedCluster& cluster) {
+    constexpr uint64_t kRecentStartUs = 60'000'000;
+    for (const pb::CopiesReport::Node& count : cluster.leader.copies_report().nodes()) {
+        const pb::NodeStatus* line = cluster.find(count.node_id());
+        if (!count.counted() && count.places() > 0 && line != nullptr && line->up() &&
+            line->uptime_us() < kRecentStartUs)
+            return true;
+    }
     return std::ranges::any_of(cluster.leader.view().peers(), [&cluster](const pb::PeerView::Peer& peer) {
         const pb::NodeStatus* line = cluster.find(peer.id());
         return peer.route() == pb::PeerView::DOWN && line != nullptr && line->up() &&

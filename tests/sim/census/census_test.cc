@@ -169,6 +169,11 @@ TEST(SimCensus, no_green_signal_contradicts_a_walk) {
     }
 }
 
+// In this run a count ends while a node with empty drives is still starting.
+TEST(SimCensus, a_count_without_a_restarted_node_is_not_green) {
+    EXPECT_EQ(CensusRun(187).run(), "");
+}
+
 TEST(SimCensus, detects_injected_bugs) {
     for (const char* bug : {"attestation-outlives-restart", "failed-disk-keeps-attestation", "survey-skips-bucket",
                             "depleted-node-counted"}) {
