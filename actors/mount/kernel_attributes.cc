@@ -62,7 +62,8 @@ uint64_t KernelAttributes::limit_directory(uint64_t inode, uint64_t remember_ms,
 }
 
 bool KernelAttributes::may_list(const pb::Attributes& attributes, const Context& context) const {
-    return attributes.type() != pb::FILE_TYPE_DIRECTORY && !is_unsettled(attributes.inode(), context);
+    return attributes.type() != pb::FILE_TYPE_DIRECTORY && !is_unsettled(attributes.inode(), context) &&
+           !mount_.sizes.watches_reads(attributes.inode(), context.now_us());
 }
 
 bool KernelAttributes::is_unsettled(uint64_t inode, const Context& context) const {

@@ -49,15 +49,18 @@
 // 11. If a file has hidden readers, its padded page is evicted (InodeStep.EVICT_PAGE) before anything drops it, and
 //    before an append takes it. An append that has the page all the same keeps it, and waits until the cluster has
 //    stored the bytes at that offset. A page that is dropped without an eviction is an orphan, and rule 8 applies with
-//    descriptors in the place of threads. A descriptor is a suspect if it has filled the orphan, or if the eviction has
-//    failed. The size waits for a suspect's next call, and the kernel caches no attributes, so that a read at the end
-//    of the file makes one. For any other descriptor that makes no call, it waits for a time that depends on the load.
+//    descriptors in the place of threads. Only a read beyond the kernel's size (an overread) can see padding. It asks
+//    for the attributes with its descriptor, because the kernel may cache none for some seconds after an eviction.
+//    A descriptor is a suspect if its overread has filled the orphan, or if the eviction has failed. The size waits for
+//    a suspect's next call. For other descriptors that may be in an overread, it waits for a time that depends on the
+//    load.
 //
 // All other held calls end at the mount's timeout, and a change of size ends when no call waits for it. A read whose
 // size cannot be set fails with ESTALE.
 #pragma once
 
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <vector>
@@ -143,6 +146,10 @@ class KernelSizes : public MountPart {
     // A reader that gets no CPU time at all must not stop the file's writers for ever.
     static constexpr uint64_t kReaderWaitMaxUs = 5'000'000;
 
+    struct Overread {
+        uint64_t since_us = 0;
+        bool has_filled = false;  // Its handle has got a short reply since.
+    };
     // The short replies whose padded page a reader may still hold (rule 8).
     struct Padding {
         bool is_pending() const { return last_reply > retired; }
@@ -157,11 +164,14 @@ class KernelSizes : public MountPart {
         std::optional<uint64_t> cached_until;
 
         // Rule 11.
-        uint64_t last_attempt = 0;              // The last reply before the end of an eviction, whatever its result.
-        uint64_t evicted = 0;                   // The page of this reply was found to have left the cache.
-        uint64_t orphaned = 0;                  // The page of this reply or of an earlier one may be an orphan.
-        std::set<uint64_t> idle_handles;        // They have been in a call since `orphaned` rose.
-        std::map<uint64_t, uint64_t> suspects;  // Handles, and the times at which they became suspects.
+        uint64_t last_attempt = 0;               // The last reply before the end of an eviction, whatever its result.
+        uint64_t evicted = 0;                    // The page of this reply was found to have left the cache.
+        uint64_t orphaned = 0;                   // The page of this reply or of an earlier one may be an orphan.
+        std::set<uint64_t> idle_handles;         // They have been in a call since `orphaned` rose.
+        std::map<uint64_t, uint64_t> suspects;   // Handles, and the times at which they became suspects.
+        std::map<uint64_t, Overread> overreads;  // The last one of each handle.
+        uint64_t watched_since_us = 0;           // In this period the kernel caches no attributes.
+        uint64_t watched_until_us = 0;
     };
     // The kernel applies a reply when the calling thread runs again, and ignores one that was overtaken.
     struct Bounds {
@@ -309,6 +319,8 @@ class KernelSizes : public MountPart {
     std::set<uint32_t> readers_of(uint64_t inode, const std::set<uint64_t>& idle) const;
     bool has_hidden_reader(uint64_t inode, uint64_t writer) const;
     void await_readers(uint64_t inode, uint64_t writer, const Next& next, Context& context);
+    std::set<uint32_t> awaited_threads(uint64_t inode, uint64_t writer, const Context& context) const;
+    void end_wait_early(uint64_t inode, uint64_t writer, const std::shared_ptr<Next>& waiting, Context& context);
     void await_threads(uint64_t inode, uint64_t writer, const Next& next, Context& context);
     void forget_cached_padding(Padding* padding);
     static bool has_taken_size(const pb::ThreadState& state, PaddedRead* read, const Context& context);
@@ -320,6 +332,9 @@ class KernelSizes : public MountPart {
     void end_drop(uint64_t inode);
     void note_orphans(uint64_t inode);  // The padded page is being dropped.
     void outwait_orphans(uint64_t inode, Context& context);
+    void watch_reads(uint64_t inode, Context& context);
+    void note_overread(const Call& call, Padding* padding);
+    std::set<uint64_t> handles_within_size(uint64_t inode, uint64_t now_us) const;  // Known to be in no overread.
     void note_filler(uint64_t inode, const File::Read& read, Context& context);
     void suspect_all_readers(uint64_t inode, const Context& context);
     std::set<uint64_t> suspects_of(uint64_t inode, uint64_t now_us) const;

@@ -16,6 +16,8 @@ constexpr uint64_t kEvictionTimeoutUs = 1'000'000;
 // A reader can fill the page again after each eviction.
 constexpr uint32_t kEvictionRoundsMax = 4;
 constexpr uint64_t kSuspectPauseUs = 1'000;
+// For the reads that began while the kernel still had the attributes.
+constexpr uint64_t kWatchDelayUs = 1'000'000;
 
 }  // namespace
 
@@ -29,6 +31,7 @@ bool KernelSizes::evict(uint64_t inode, Context& context) {
     if (!padding.is_pending() || padding.last_attempt == padding.last_reply || !has_hidden_reader(inode, 0))
         return false;
     evictions_.try_emplace(inode);
+    watch_reads(inode, context);
     send_eviction(inode, 1, context);
     return true;
 }
@@ -164,6 +167,38 @@ void KernelSizes::outwait_orphans(uint64_t inode, Context& context) {
     await_readers(inode, 0, released, context);
 }
 
+// --- Reads beyond the size
+
+void KernelSizes::watch_reads(uint64_t inode, Context& context) {
+    Padding& padding = bounds_.at(inode).padding;
+    const uint64_t now_us = context.now_us();
+    if (now_us < std::exchange(padding.watched_until_us, now_us + kReaderWaitMaxUs)) return;
+    padding.watched_since_us = now_us;
+    mount_.kernel_attributes.drop(inode, context);
+    mount_.kernel_attributes.send(context);
+}
+
+void KernelSizes::note_overread(const Call& call, Padding* padding) {
+    if (call.kind != pb::KernelCall::kQuestion || !mount_.names.is_hidden(call.thread)) return;
+    const auto is_closed = [this](const auto& read) { return !mount_.files.handles().contains(read.first); };
+    if (!padding->overreads.contains(call.handle)) std::erase_if(padding->overreads, is_closed);
+    padding->overreads[call.handle] = {.since_us = call.since_us};
+}
+
+std::set<uint64_t> KernelSizes::handles_within_size(uint64_t inode, uint64_t now_us) const {
+    std::set<uint64_t> handles;
+    const Padding& padding = bounds_.at(inode).padding;
+    const File* file = mount_.files.find_file(inode);
+    if (file == nullptr || now_us < padding.watched_since_us + kWatchDelayUs || now_us >= padding.watched_until_us)
+        return handles;
+    for (const auto& [handle, thread] : file->openers) {
+        const auto overread = padding.overreads.find(handle);
+        if (overread == padding.overreads.end() || now_us >= overread->second.since_us + kReaderWaitMaxUs)
+            handles.insert(handle);
+    }
+    return handles;
+}
+
 // --- Suspects
 
 void KernelSizes::note_filler(uint64_t inode, const File::Read& read, Context& context) {
@@ -173,7 +208,9 @@ void KernelSizes::note_filler(uint64_t inode, const File::Read& read, Context& c
     const bool is_dropped = is_resized || drops_.contains(inode) || bounds.truncations > 0;
     if (is_dropped) note_orphans(inode);
     bounds.padding.suspects.erase(read.handle);  // It has let go of the earlier page.
-    if (!mount_.names.is_hidden(read.call.thread) || (!is_dropped && !bounds.coming_write)) return;
+    const auto overread = bounds.padding.overreads.find(read.handle);
+    if (overread == bounds.padding.overreads.end() || std::exchange(overread->second.has_filled, true)) return;
+    if (!is_dropped && !bounds.coming_write) return;
     bounds.padding.suspects[read.handle] = context.now_us();
     // The kernel would ignore a refresh. It has dropped the attributes for that anyway.
     if (is_resized) return;
@@ -184,8 +221,9 @@ void KernelSizes::note_filler(uint64_t inode, const File::Read& read, Context& c
 void KernelSizes::suspect_all_readers(uint64_t inode, const Context& context) {
     const File* file = mount_.files.find_file(inode);
     if (file == nullptr) return;
+    const std::set<uint64_t> safe = handles_within_size(inode, context.now_us());
     for (const auto& [handle, thread] : file->openers) {
-        if (mount_.names.is_hidden(thread) && mount_.files.handles().at(handle).reads)
+        if (mount_.names.is_hidden(thread) && mount_.files.handles().at(handle).reads && !safe.contains(handle))
             bounds_.at(inode).padding.suspects[handle] = context.now_us();
     }
 }
@@ -201,9 +239,9 @@ std::set<uint64_t> KernelSizes::suspects_of(uint64_t inode, uint64_t now_us) con
 }
 
 bool KernelSizes::watches_reads(uint64_t inode, uint64_t now_us) const {
-    const auto resize = resizes_.find(inode);
-    const bool is_refreshed = resize != resizes_.end() && resize->second.steps != 0;
-    return (is_refreshed && has_hidden_reader(inode, 0)) || !suspects_of(inode, now_us).empty();
+    const auto found = bounds_.find(inode);
+    return found != bounds_.end() &&
+           (now_us < found->second.padding.watched_until_us || !suspects_of(inode, now_us).empty());
 }
 
 void KernelSizes::after_suspects(uint64_t inode, uint64_t writer, const Next& next, Context& context) {

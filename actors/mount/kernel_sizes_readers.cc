@@ -1,6 +1,7 @@
 // Rule 8 of kernel_sizes.h: waiting for the readers that may hold a padded page.
 #include <algorithm>
 #include <map>
+#include <memory>
 #include <set>
 #include <utility>
 
@@ -34,6 +35,7 @@ void KernelSizes::note_call(const Call& call) {
     if (const auto found = bounds_.find(handle->second.inode); found != bounds_.end()) {
         Padding& padding = found->second.padding;
         padding.suspects.erase(call.handle);
+        note_overread(call, &padding);
         if (padding.has_orphans() && padding.idle_handles.size() < kAwaitedReadersMax)
             padding.idle_handles.insert(call.handle);
     }
@@ -159,21 +161,41 @@ void KernelSizes::await_readers(uint64_t inode, uint64_t writer, const Next& nex
     after_suspects(inode, writer, await, context);
 }
 
-void KernelSizes::await_threads(uint64_t inode, uint64_t writer, const Next& next, Context& context) {
+std::set<uint32_t> KernelSizes::awaited_threads(uint64_t inode, uint64_t writer, const Context& context) const {
     const auto bounds = bounds_.find(inode);
-    if (bounds == bounds_.end()) return next(context);
+    if (bounds == bounds_.end()) return {};
     const Padding& padding = bounds->second.padding;
     std::set<uint64_t> idle = padding.has_orphans() ? padding.idle_handles : std::set<uint64_t>();
     idle.merge(mount_.calls.handles_in_calls());
+    idle.merge(handles_within_size(inode, context.now_us()));
     idle.insert(writer);
-    const std::set<uint32_t> threads = readers_of(inode, idle);
+    return readers_of(inode, idle);
+}
+
+void KernelSizes::await_threads(uint64_t inode, uint64_t writer, const Next& next, Context& context) {
+    const std::set<uint32_t> threads = awaited_threads(inode, writer, context);
     if (threads.empty() || planted("size-grows-under-cached-page")) return next(context);
     pb::ForgetCached request;
     request.mutable_step()->set_kind(pb::InodeStep::AWAIT_READERS);
     request.mutable_step()->set_inode(inode);
     request.mutable_step()->mutable_threads()->Add(threads.begin(), threads.end());
-    const auto awaited = [next](const Message&, Context& turn) { next(turn); };
+    const auto waiting = std::make_shared<Next>(next);
+    const auto awaited = [waiting](const Message&, Context& turn) {
+        if (*waiting) std::exchange(*waiting, nullptr)(turn);
+    };
     mount_.requests.ask_kernel(std::move(request), awaited, context, kNoTimeoutUs);
+    if (has_hidden_reader(inode, writer)) end_wait_early(inode, writer, waiting, context);
+}
+
+// The step does not see the calls by which hidden readers show that they have moved on.
+void KernelSizes::end_wait_early(uint64_t inode, uint64_t writer, const std::shared_ptr<Next>& waiting,
+                                 Context& context) {
+    const auto check = [this, inode, writer, waiting](Context& turn) {
+        if (!*waiting) return;
+        if (awaited_threads(inode, writer, turn).empty()) return std::exchange(*waiting, nullptr)(turn);
+        end_wait_early(inode, writer, waiting, turn);
+    };
+    mount_.requests.after(kReaderPauseMaxUs, check, context);
 }
 
 // Between its page and the size a reader is runnable, or blocked while other threads take turns with the page's lock.

@@ -5,6 +5,7 @@ import itertools
 import mmap
 import os
 import random
+import subprocess
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -140,6 +141,17 @@ class HiddenReaders(Readers):
                 self.append_there()
                 get(self.here)
 
+    def test_tail_follows_appends_from_two_mounts(self):
+        put(self.here, LINE)
+        command = "timeout", "120", "tail", "-c+1", "-F", "-s.01", self.here
+        with subprocess.Popen(command, stdout=subprocess.PIPE) as tail:
+            try:
+                with ThreadPoolExecutor(2) as pool:
+                    list(pool.map(lambda append: [append() for _ in range(50)], (self.append_twice, self.append_there)))
+                self.assertEqual(tail.stdout.read(151 * len(LINE)), 151 * LINE)
+            finally:
+                tail.terminate()
+
     def test_a_file_grows_while_its_last_page_is_mapped(self):
         put(self.here, LINE)
         with mmap.mmap(self.opened(self.here, os.O_RDONLY), 0, prot=mmap.PROT_READ) as mapped:
@@ -148,8 +160,10 @@ class HiddenReaders(Readers):
             self.assertEqual(get(self.here), 2 * LINE)
 
 
-class LimitedReaders(HiddenReaders):
-    """The readers' container has used up its CPU limit, and stands still for much longer than a time slice."""
+class LimitedReaders(Readers):
+    """The readers are hidden. Their container has used up its CPU limit, and stands still for a second."""
+
+    mount_here = HiddenReaders.mount_here
 
     def make_stall(self, readers):
         group = Path(self.nodes.folder) / "cgroup"
