@@ -134,7 +134,7 @@ class SimKernel final : public Port {
     std::function<void()> before_storing_name;
     // If set, threads compute instead of sleeping between their calls, and have used this much CPU time.
     std::optional<uint64_t> busy_threads_cpu_ms;
-    uint64_t hidden_waits = 0;        // How often the mount has waited for readers that it cannot see.
+    uint64_t hidden_waits = 0;  // How often the mount has waited for readers that it cannot see.
     // Runs once, when a write has its locks.
     std::function<void()> before_next_write;
     uint64_t write_delay_us = 0;      // Between the reply to a write and the moment at which its thread sets the size.
