@@ -182,6 +182,7 @@ void KernelSizes::hold_reply(const Call& call, const pb::Attributes& attributes,
                              Release release, Context& context) {
     const uint64_t inode = attributes.inode();
     Resize& resize = resizes_[inode];
+    watch_reads(inode, context);
     if (call.number >= bounds_[inode].first_call && call.number >= resize.newest_call && !resize.lock.is_in_flight()) {
         resize.newest_call = call.number + 1;
         resize.target = Target{attributes, call.known, resize.newest_call};

@@ -33,7 +33,7 @@
 //    A reader that finds the page in the cache makes no call. So if the page may have been dropped, the size also waits
 //    until each thread that has opened the file or asked for a page has slept or run (InodeStep.AWAIT_READERS). The
 //    other threads of their processes are left out, because there can be hundreds, and some may get no CPU time.
-//    Rule 11 deals with the threads that /proc does not show.
+//    Rules 11 and 12 deal with the threads that /proc does not show.
 //
 // The kernel ignores a reply that overlaps a write, and the caller then reads up to the kernel's size. The write may go
 // by an outdated size, and raises it only when its thread runs again. So:
@@ -48,12 +48,12 @@
 //
 // 11. If a file has hidden readers, its padded page is evicted (InodeStep.EVICT_PAGE) before anything drops it, and
 //    before an append takes it. An append that has the page all the same keeps it, and waits until the cluster has
-//    stored the bytes at that offset. A page that is dropped without an eviction is an orphan, and rule 8 applies with
-//    descriptors in the place of threads. Only a read beyond the kernel's size (an overread) can see padding. It asks
-//    for the attributes with its descriptor, because the kernel may cache none for some seconds after an eviction.
-//    A descriptor is a suspect if its overread has filled the orphan, or if the eviction has failed. The size waits for
-//    a suspect's next call. For other descriptors that may be in an overread, it waits for a time that depends on the
-//    load.
+//    stored the bytes at that offset. A page that is dropped without an eviction is an orphan.
+// 12. For an orphan, rule 8 applies with descriptors in the place of threads. Only a read beyond the kernel's size (an
+//    overread) can see padding. While a file changes, the kernel may not cache its attributes, so each overread asks
+//    for them with its descriptor. The size waits for the next call of each suspect: a descriptor whose overread has
+//    found a new size, or has filled the orphan before that watch began, or may have foiled the eviction. Any other
+//    overread is usually at the end of the file and takes no page. The wait for it depends on the machine's load.
 //
 // All other held calls end at the mount's timeout, and a change of size ends when no call waits for it. A read whose
 // size cannot be set fails with ESTALE.
@@ -130,6 +130,9 @@ class KernelSizes : public MountPart {
     void drop_in_batch(const pb::ForgetCached& batch, const Drop& drop, Context& context);
     // Answers the request for attributes that InodeStep.EVICT_PAGE has caused. Returns false if the inode is no file.
     bool answer_eviction(const Call& call, uint64_t inode, Context& context);
+
+    // --- Rule 12.
+    void note_answer(const Call& call, const pb::KernelReply& reply, const Context& context);
     bool watches_reads(uint64_t inode, uint64_t now_us) const;  // If so, the kernel must not cache the attributes.
 
     uint64_t highest_size(uint64_t inode) const;  // That the kernel may have, or is about to get.
@@ -147,8 +150,9 @@ class KernelSizes : public MountPart {
     static constexpr uint64_t kReaderWaitMaxUs = 5'000'000;
 
     struct Overread {
-        uint64_t since_us = 0;
-        bool has_filled = false;  // Its handle has got a short reply since.
+        uint64_t answered_us = 0;
+        uint64_t size = 0;           // The kernel's, at that time.
+        bool has_new_bytes = false;  // Its handle had not seen that size before, and has made no call since.
     };
     // The short replies whose padded page a reader may still hold (rule 8).
     struct Padding {
@@ -163,9 +167,10 @@ class KernelSizes : public MountPart {
         // The page is still cached unless the inode has an invalidation with a higher number. Nothing: that is unknown.
         std::optional<uint64_t> cached_until;
 
-        // Rule 11.
+        // Rules 11 and 12.
         uint64_t last_attempt = 0;               // The last reply before the end of an eviction, whatever its result.
         uint64_t evicted = 0;                    // The page of this reply was found to have left the cache.
+        uint64_t evicted_us = 0;                 // When that eviction began.
         uint64_t orphaned = 0;                   // The page of this reply or of an earlier one may be an orphan.
         std::set<uint64_t> idle_handles;         // They have been in a call since `orphaned` rose.
         std::map<uint64_t, uint64_t> suspects;   // Handles, and the times at which they became suspects.
@@ -332,11 +337,13 @@ class KernelSizes : public MountPart {
     void end_drop(uint64_t inode);
     void note_orphans(uint64_t inode);  // The padded page is being dropped.
     void outwait_orphans(uint64_t inode, Context& context);
+
+    // kernel_sizes_suspects.cc
     void watch_reads(uint64_t inode, Context& context);
-    void note_overread(const Call& call, Padding* padding);
-    std::set<uint64_t> handles_within_size(uint64_t inode, uint64_t now_us) const;  // Known to be in no overread.
+    // Those that are known to be in no overread, apart from any that were answered before `since_us`.
+    std::set<uint64_t> handles_within_size(uint64_t inode, uint64_t now_us, uint64_t since_us) const;
     void note_filler(uint64_t inode, const File::Read& read, Context& context);
-    void suspect_all_readers(uint64_t inode, const Context& context);
+    void suspect_all_readers(uint64_t inode, Context& context);
     std::set<uint64_t> suspects_of(uint64_t inode, uint64_t now_us) const;
     void after_suspects(uint64_t inode, uint64_t writer, const Next& next, Context& context);
 

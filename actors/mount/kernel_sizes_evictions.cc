@@ -15,9 +15,6 @@ namespace {
 constexpr uint64_t kEvictionTimeoutUs = 1'000'000;
 // A reader can fill the page again after each eviction.
 constexpr uint32_t kEvictionRoundsMax = 4;
-constexpr uint64_t kSuspectPauseUs = 1'000;
-// For the reads that began while the kernel still had the attributes.
-constexpr uint64_t kWatchDelayUs = 1'000'000;
 
 }  // namespace
 
@@ -48,13 +45,15 @@ void KernelSizes::send_eviction(uint64_t inode, uint32_t round, Context& context
     step.set_inode(inode);
     step.set_offset(padding.last_end);
     step.set_path(mount_.kernel.path_of(inode));
-    const auto ended = [this, inode, round, reply = padding.last_reply](const Message& result, Context& turn) {
+    const auto ended = [this, inode, round, reply = padding.last_reply, began_us = context.now_us()](
+                           const Message& result, Context& turn) {
         const pb::StatusCode code =
             result->has_kernel_reply() ? result->kernel_reply().status().code() : pb::STATUS_DEADLINE_EXCEEDED;
         if (const auto found = bounds_.find(inode); found != bounds_.end()) {
             Padding& now = found->second.padding;
             if (code == pb::STATUS_OK) {
                 now.evicted = reply;
+                now.evicted_us = began_us;
                 if (!now.has_orphans()) now.retired = std::max(now.retired, reply);
                 if (now.last_reply > reply && round < kEvictionRoundsMax) return send_eviction(inode, round + 1, turn);
             }
@@ -131,6 +130,7 @@ void KernelSizes::drop_in_batch(const pb::ForgetCached& batch, const Drop& drop,
             begin_drop(inode);
             arrive(turn);
         };
+        watch_reads(inode, context);
         after_eviction(inode, evicted, context);
     }
     arrive(context);
@@ -165,93 +165,6 @@ void KernelSizes::outwait_orphans(uint64_t inode, Context& context) {
         padding.retired = std::max(padding.retired, padding.evicted);
     };
     await_readers(inode, 0, released, context);
-}
-
-// --- Reads beyond the size
-
-void KernelSizes::watch_reads(uint64_t inode, Context& context) {
-    Padding& padding = bounds_.at(inode).padding;
-    const uint64_t now_us = context.now_us();
-    if (now_us < std::exchange(padding.watched_until_us, now_us + kReaderWaitMaxUs)) return;
-    padding.watched_since_us = now_us;
-    mount_.kernel_attributes.drop(inode, context);
-    mount_.kernel_attributes.send(context);
-}
-
-void KernelSizes::note_overread(const Call& call, Padding* padding) {
-    if (call.kind != pb::KernelCall::kQuestion || !mount_.names.is_hidden(call.thread)) return;
-    const auto is_closed = [this](const auto& read) { return !mount_.files.handles().contains(read.first); };
-    if (!padding->overreads.contains(call.handle)) std::erase_if(padding->overreads, is_closed);
-    padding->overreads[call.handle] = {.since_us = call.since_us};
-}
-
-std::set<uint64_t> KernelSizes::handles_within_size(uint64_t inode, uint64_t now_us) const {
-    std::set<uint64_t> handles;
-    const Padding& padding = bounds_.at(inode).padding;
-    const File* file = mount_.files.find_file(inode);
-    if (file == nullptr || now_us < padding.watched_since_us + kWatchDelayUs || now_us >= padding.watched_until_us)
-        return handles;
-    for (const auto& [handle, thread] : file->openers) {
-        const auto overread = padding.overreads.find(handle);
-        if (overread == padding.overreads.end() || now_us >= overread->second.since_us + kReaderWaitMaxUs)
-            handles.insert(handle);
-    }
-    return handles;
-}
-
-// --- Suspects
-
-void KernelSizes::note_filler(uint64_t inode, const File::Read& read, Context& context) {
-    Bounds& bounds = bounds_.at(inode);
-    const auto resize = resizes_.find(inode);
-    const bool is_resized = resize != resizes_.end() && (resize->second.attempt || resize->second.steps != 0);
-    const bool is_dropped = is_resized || drops_.contains(inode) || bounds.truncations > 0;
-    if (is_dropped) note_orphans(inode);
-    bounds.padding.suspects.erase(read.handle);  // It has let go of the earlier page.
-    const auto overread = bounds.padding.overreads.find(read.handle);
-    if (overread == bounds.padding.overreads.end() || std::exchange(overread->second.has_filled, true)) return;
-    if (!is_dropped && !bounds.coming_write) return;
-    bounds.padding.suspects[read.handle] = context.now_us();
-    // The kernel would ignore a refresh. It has dropped the attributes for that anyway.
-    if (is_resized) return;
-    mount_.kernel_attributes.drop(inode, context);
-    mount_.kernel_attributes.send(context);
-}
-
-void KernelSizes::suspect_all_readers(uint64_t inode, const Context& context) {
-    const File* file = mount_.files.find_file(inode);
-    if (file == nullptr) return;
-    const std::set<uint64_t> safe = handles_within_size(inode, context.now_us());
-    for (const auto& [handle, thread] : file->openers) {
-        if (mount_.names.is_hidden(thread) && mount_.files.handles().at(handle).reads && !safe.contains(handle))
-            bounds_.at(inode).padding.suspects[handle] = context.now_us();
-    }
-}
-
-std::set<uint64_t> KernelSizes::suspects_of(uint64_t inode, uint64_t now_us) const {
-    std::set<uint64_t> handles;
-    const auto found = bounds_.find(inode);
-    if (found == bounds_.end() || planted("suspected-reader-not-awaited")) return handles;
-    for (const auto& [handle, since_us] : found->second.padding.suspects) {
-        if (now_us < since_us + kReaderWaitMaxUs && mount_.files.handles().contains(handle)) handles.insert(handle);
-    }
-    return handles;
-}
-
-bool KernelSizes::watches_reads(uint64_t inode, uint64_t now_us) const {
-    const auto found = bounds_.find(inode);
-    return found != bounds_.end() &&
-           (now_us < found->second.padding.watched_until_us || !suspects_of(inode, now_us).empty());
-}
-
-void KernelSizes::after_suspects(uint64_t inode, uint64_t writer, const Next& next, Context& context) {
-    std::set<uint64_t> suspects = suspects_of(inode, context.now_us());
-    for (const uint64_t handle : mount_.calls.handles_in_calls()) suspects.erase(handle);
-    suspects.erase(writer);
-    if (suspects.empty()) return next(context);
-    mount_.requests.after(
-        kSuspectPauseUs, [this, inode, writer, next](Context& turn) { after_suspects(inode, writer, next, turn); },
-        context);
 }
 
 }  // namespace sandstore

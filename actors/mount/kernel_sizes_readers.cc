@@ -35,7 +35,8 @@ void KernelSizes::note_call(const Call& call) {
     if (const auto found = bounds_.find(handle->second.inode); found != bounds_.end()) {
         Padding& padding = found->second.padding;
         padding.suspects.erase(call.handle);
-        note_overread(call, &padding);
+        if (const auto overread = padding.overreads.find(call.handle); overread != padding.overreads.end())
+            overread->second.has_new_bytes = false;
         if (padding.has_orphans() && padding.idle_handles.size() < kAwaitedReadersMax)
             padding.idle_handles.insert(call.handle);
     }
@@ -167,7 +168,8 @@ std::set<uint32_t> KernelSizes::awaited_threads(uint64_t inode, uint64_t writer,
     const Padding& padding = bounds->second.padding;
     std::set<uint64_t> idle = padding.has_orphans() ? padding.idle_handles : std::set<uint64_t>();
     idle.merge(mount_.calls.handles_in_calls());
-    idle.merge(handles_within_size(inode, context.now_us()));
+    // A read that began before an eviction would have kept the page in the cache.
+    idle.merge(handles_within_size(inode, context.now_us(), padding.evicted_us));
     idle.insert(writer);
     return readers_of(inode, idle);
 }

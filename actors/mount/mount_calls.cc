@@ -177,6 +177,7 @@ void MountCalls::answer(const Call& call, pb::KernelReply reply, Context& contex
     stats_.erase(call.number);
     mount_.kernel_attributes.limit(call, &reply, context);
     mount_.names.grant(call, &reply, context);
+    mount_.sizes.note_answer(call, reply, context);
     if (finding_.erase(call.number) > 0) mount_.registration.acknowledge_removals(context);
     if (metrics_) {
         const auto* field = pb::KernelCall::descriptor()->FindFieldByNumber(call.kind);

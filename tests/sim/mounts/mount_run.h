@@ -50,6 +50,7 @@ class MountRun {
     void paused_log_writer();
     void undisturbed_pause();
     void resized_under_readers();  // This and the next thirteen are in mount_run_others.cc.
+    void orphaned_beside_hidden_readers();
     void appended_under_slow_reader();
     void extended_under_slow_reader();
     void grown_under_slow_reader();

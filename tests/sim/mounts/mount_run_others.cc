@@ -141,6 +141,45 @@ void MountRun::appended_beside_hidden_reader() {
     two_->close(reader);
 }
 
+// An invalidation meets the read of the last page, and drops the page at once. Run it with the same seeds as above.
+void MountRun::orphaned_beside_hidden_readers() {
+    enum class Reader : uint8_t { kFirst, kSecond, kExact };  // The last reads only up to the size, as tail does.
+    SimRuntime& runtime = cluster_.runtime();
+    for (int round = 0; round < 30; ++round) {
+        const auto kind = static_cast<Reader>(round % 3);
+        const std::string path = new_name();
+        put(*one_, path, "a");
+        runtime.run_for(kSecond);
+        const File filler = must_open(*two_, path, 0);
+        const File other = must_open(*two_, path, 0);
+        std::string content = "a";
+        while (kind != Reader::kFirst && content.size() < 4) {  // The mount begins to watch the file.
+            append_without_mount(path, "b");
+            content += "b";
+            runtime.run_for(kSecond);
+            two_->read(filler);
+        }
+        if (kind == Reader::kSecond) two_->begin_overread(other);
+        // An overwrite leaves the size alone, and its invalidation comes about a round trip after it was sent.
+        pb::ClientWrite write;
+        write.mutable_at()->set_path(path);
+        cluster_.call("client-3", message_of(write, Payload(std::string("a"))));
+        runtime.run_for(kSecond / 10);
+        if (kind == Reader::kFirst) runtime.run_for(6 * kSecond);  // The watch ends.
+        cluster_.ask("client-3", message_of(write, Payload(std::string("a"))), 10 * kSecond, [](const Message&) {});
+        runtime.run_for(random_.below(4000));
+        two_->take_page_slowly(filler, 0, kind == Reader::kSecond, kind == Reader::kExact ? 1 : 2 * kSecond);
+        append_without_mount(path, "c");
+        const uint64_t began_us = runtime.now_us();
+        files_[path] = content + "c";
+        expect_at_open(*two_, path);
+        require(kind != Reader::kExact || runtime.now_us() - began_us < kSecond, "an exact reader has delayed growth");
+        require(two_->end_slow_read().find('\0') == std::string::npos, "a slow reader got zeros that nobody wrote");
+        two_->close(other);
+        two_->close(filler);
+    }
+}
+
 // A reader that computes after its read never sleeps, and makes no further call.
 void MountRun::busy_reader() {
     SimRuntime& runtime = cluster_.runtime();

@@ -75,6 +75,21 @@ TEST(SimMounts, a_hidden_reader_sees_no_padding_unless_a_bug_is_injected) {
     }
 }
 
+TEST(SimMounts, growth_waits_for_just_those_hidden_readers_that_may_have_an_orphan) {
+    const auto first_violation = [](const char* bug) {
+        std::string found;
+        planted_fault = bug;
+        for (uint64_t seed = 6; seed < 40 && found.empty(); seed += 7)
+            found = MountRun(seed).run_without_faults(&MountRun::orphaned_beside_hidden_readers);
+        planted_fault.clear();
+        return found;
+    };
+    EXPECT_EQ(first_violation(""), "");
+    for (const char* bug : {"unwatched-filler-not-suspected", "overread-not-suspected"})
+        EXPECT_EQ(first_violation(bug), "a slow reader got zeros that nobody wrote") << bug;
+    EXPECT_EQ(first_violation("every-filler-suspected"), "an exact reader has delayed growth");
+}
+
 TEST(SimMounts, a_busy_reader_delays_an_append_for_a_limited_time) {
     EXPECT_EQ(MountRun(1).run_without_faults(&MountRun::busy_reader), "");
 }

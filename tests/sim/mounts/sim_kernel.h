@@ -86,8 +86,10 @@ class SimKernel final : public Port {
     void begin_read_at_end(const File& file, std::function<void(uint64_t size)> done);
     // Opens the file once more without a lookup, and closes it. `done` gets the kernel's size in between.
     void begin_reopen(const File& file, std::function<void(uint64_t size)> done);
-    // The thread continues after `delay_us`. If the mount cannot see threads, that is within the time that it waits.
+    // A read(2) beyond the size, in the two steps below. The thread continues after `delay_us`.
     void begin_slow_read(const File& file, uint64_t page, bool was_cached, uint64_t delay_us);
+    void begin_overread(const File& file);  // Only a mount that cannot see threads is asked for the attributes.
+    void take_page_slowly(const File& file, uint64_t page, bool was_cached, uint64_t delay_us);  // `file` fills it.
     std::string end_slow_read();  // Waits for it, and returns its bytes.
 
     File open(const std::string& path, unsigned flags, uint32_t uid = 0, uint32_t mode = 0644);

@@ -78,15 +78,22 @@ void SimKernel::await_slow_read(std::function<void()> done) {
         5000, [this, done = std::move(done)] { await_slow_read(done); }, id_);
 }
 
+void SimKernel::begin_overread(const File& file) {
+    if (shows_threads_ || inodes_.at(file.inode).attributes_until_us > now_us()) return;
+    pb::KernelCall request;
+    request.set_handle(file.handle);
+    request.mutable_question()->mutable_stat()->mutable_at()->set_inode(file.inode);
+    const uint64_t version = version_;
+    const auto call = begin(std::move(request));
+    if (await(call) == pb::STATUS_OK) adopt((*call->reply)->kernel_reply(), version, nullptr);
+}
+
 void SimKernel::begin_slow_read(const File& file, uint64_t page, bool was_cached, uint64_t delay_us) {
-    if (!shows_threads_ && inodes_.at(file.inode).attributes_until_us <= now_us()) {  // It reads beyond the size.
-        pb::KernelCall request;
-        request.set_handle(file.handle);
-        request.mutable_question()->mutable_stat()->mutable_at()->set_inode(file.inode);
-        const uint64_t version = version_;
-        const auto call = begin(std::move(request));
-        if (await(call) == pb::STATUS_OK) adopt((*call->reply)->kernel_reply(), version, nullptr);
-    }
+    begin_overread(file);
+    take_page_slowly(file, page, was_cached, delay_us);
+}
+
+void SimKernel::take_page_slowly(const File& file, uint64_t page, bool was_cached, uint64_t delay_us) {
     const uint32_t filler = next_thread_++;
     const uint32_t thread = was_cached ? next_thread_++ : filler;
     const auto copy = [this, thread] {
