@@ -206,6 +206,8 @@ void MountRun::close_to_open() {
         if (random_.below(4) != 0) expect_at_open(*two_, path);
         pass_some_time();
         const bool stalls = random_.below(4) == 0;
+        // With async-close, others cannot get a file that a paused mount has closed but not stored.
+        if (stalls && async_close_) expect_at_open(*one_, path);
         if (stalls) cluster_.runtime().pause_node(two_->id());
         change_tree(*one_, path);
         if (random_.below(2) == 0) pass_some_time();
