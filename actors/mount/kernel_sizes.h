@@ -48,7 +48,8 @@
 //
 // 11. If a file has hidden readers, its padded page is evicted (InodeStep.EVICT_PAGE) before anything drops it, and
 //    before an append takes it. An append that has the page all the same keeps it, and waits until the cluster has
-//    stored the bytes at that offset. A page that is dropped without an eviction is an orphan.
+//    stored the bytes at that offset. An invalidation leaves the page alone after its eviction.
+//    A page that is dropped without an eviction is an orphan.
 // 12. For an orphan, rule 8 applies with descriptors in the place of threads. Only a read beyond the kernel's size (an
 //    overread) can see padding. While a file changes, the kernel may not cache its attributes, so each overread asks
 //    for them with its descriptor. The size waits for the next call of each suspect: a descriptor whose overread has
@@ -123,11 +124,12 @@ class KernelSizes : public MountPart {
     // --- Rule 11. The callbacks run at once unless the file has a padded page and hidden readers.
     // Starts the eviction that must precede this call. Returns the inode for after_eviction(), or 0.
     uint64_t evict_for(const pb::KernelCall& request, Context& context);
+    void note_read(uint64_t inode, const File::Read& read);
     void after_eviction(uint64_t inode, Next next, Context& context);
     void before_drop(uint64_t inode, Next next, Context& context);  // `next` makes the kernel drop the pages.
-    // `drop` sends the batch, and runs its argument when the kernel has carried it out.
+    // Takes over the pages of files with hidden readers. `drop` sends the batch, and runs its argument when the kernel has carried it out.
     using Drop = std::function<void(const Next& dropped, Context& context)>;
-    void drop_in_batch(const pb::ForgetCached& batch, const Drop& drop, Context& context);
+    void drop_in_batch(const std::shared_ptr<pb::ForgetCached>& batch, const Drop& drop, Context& context);
     // Answers the request for attributes that InodeStep.EVICT_PAGE has caused. Returns false if the inode is no file.
     bool answer_eviction(const Call& call, uint64_t inode, Context& context);
 
@@ -149,10 +151,22 @@ class KernelSizes : public MountPart {
     // A reader that gets no CPU time at all must not stop the file's writers for ever.
     static constexpr uint64_t kReaderWaitMaxUs = 5'000'000;
 
+    // All as of its start.
+    struct Eviction {
+        uint64_t reply = 0;  // Padding::last_reply.
+        uint64_t event = 0;  // Its own number among padding_events_.
+        uint64_t began_us = 0;
+        uint64_t page = 0;  // An offset.
+        bool is_last_page = false;
+    };
     struct Overread {
-        uint64_t answered_us = 0;
-        uint64_t size = 0;           // The kernel's, at that time.
-        bool has_new_bytes = false;  // Its handle had not seen that size before, and has made no call since.
+        // kAtEnd: its handle has had this size before, or has made another call.
+        enum class Phase : uint8_t { kAtEnd, kFindsBytes, kHasFilled, kMayHaveEnded };
+        bool may_have_page() const { return phase == Phase::kFindsBytes || phase == Phase::kHasFilled; }
+
+        uint64_t active_us = 0;  // When it got the attributes, or the page.
+        uint64_t size = 0;       // The kernel's, when its handle last got either.
+        Phase phase = Phase::kAtEnd;
     };
     // The short replies whose padded page a reader may still hold (rule 8).
     struct Padding {
@@ -169,9 +183,10 @@ class KernelSizes : public MountPart {
 
         // Rules 11 and 12.
         uint64_t last_attempt = 0;               // The last reply before the end of an eviction, whatever its result.
-        uint64_t evicted = 0;                    // The page of this reply was found to have left the cache.
-        uint64_t evicted_us = 0;                 // When that eviction began.
+        Eviction evicted;                        // The last one that has succeeded.
+        std::optional<Call> last_read;           // Of the last page, since the end of an eviction.
         uint64_t orphaned = 0;                   // The page of this reply or of an earlier one may be an orphan.
+        uint64_t evicted_before_orphan_us = 0;   // When the last eviction before the first orphan began.
         std::set<uint64_t> idle_handles;         // They have been in a call since `orphaned` rose.
         std::map<uint64_t, uint64_t> suspects;   // Handles, and the times at which they became suspects.
         std::map<uint64_t, Overread> overreads;  // The last one of each handle.
@@ -333,6 +348,11 @@ class KernelSizes : public MountPart {
     // kernel_sizes_evictions.cc
     bool evict(uint64_t inode, Context& context);  // Starts an eviction if one is needed. Returns whether one runs.
     void send_eviction(uint64_t inode, uint32_t round, Context& context);
+    bool may_evict(uint64_t inode) const;
+    bool is_being_filled(const Padding& padding, const Context& context) const;
+    // Evicts the last page with a number above `event`, and drops the others from the offset `from` on.
+    using Tried = std::function<void(bool is_done, Context& context)>;
+    void drop_around_last_page(uint64_t inode, uint64_t from, uint64_t event, const Tried& tried, Context& context);
     void begin_drop(uint64_t inode);
     void end_drop(uint64_t inode);
     void note_orphans(uint64_t inode);  // The padded page is being dropped.
@@ -340,7 +360,7 @@ class KernelSizes : public MountPart {
 
     // kernel_sizes_suspects.cc
     void watch_reads(uint64_t inode, Context& context);
-    // Those that are known to be in no overread, apart from any that were answered before `since_us`.
+    // Those that are known to be in no overread, apart from any that were last active before `since_us`.
     std::set<uint64_t> handles_within_size(uint64_t inode, uint64_t now_us, uint64_t since_us) const;
     void note_filler(uint64_t inode, const File::Read& read, Context& context);
     void suspect_all_readers(uint64_t inode, Context& context);

@@ -14,21 +14,42 @@ namespace {
 // The step looks the file up, which can wait for the cluster or for the very call that is held.
 constexpr uint64_t kEvictionTimeoutUs = 1'000'000;
 // A reader can fill the page again after each eviction.
-constexpr uint32_t kEvictionRoundsMax = 4;
+constexpr uint32_t kEvictionRoundsMax = 8;
+constexpr uint64_t kFillDelayUs = 5'000;  // From the attributes to the request for the page, on a busy machine.
 
 }  // namespace
 
 // --- Evicting
 
+void KernelSizes::note_read(uint64_t inode, const File::Read& read) {
+    const auto found = bounds_.find(inode);
+    if (found != bounds_.end() && read.fills_cache && read.offset + read.length > found->second.high)
+        found->second.padding.last_read = read.call;
+}
+
+// A drop or an append would wait for that read, and take the page from its reader at once.
+bool KernelSizes::is_being_filled(const Padding& padding, const Context& context) const {
+    const auto is_about_to_fill = [&context](const auto& entry) {
+        const Overread& read = entry.second;
+        return read.phase == Overread::Phase::kFindsBytes && context.now_us() < read.active_us + kFillDelayUs;
+    };
+    return (padding.last_read && !mount_.calls.has_ended(*padding.last_read)) ||
+           std::ranges::any_of(padding.overreads, is_about_to_fill);
+}
+
+bool KernelSizes::may_evict(uint64_t inode) const {
+    const auto found = bounds_.find(inode);
+    return found != bounds_.end() && found->second.high != 0 && has_hidden_reader(inode, 0) &&
+           !planted("padded-page-dropped-in-use");
+}
+
 bool KernelSizes::evict(uint64_t inode, Context& context) {
     if (evictions_.contains(inode)) return true;
     const auto found = bounds_.find(inode);
-    if (found == bounds_.end() || planted("padded-page-dropped-in-use")) return false;
+    if (found == bounds_.end()) return false;
     const Padding& padding = found->second.padding;
-    if (!padding.is_pending() || padding.last_attempt == padding.last_reply || !has_hidden_reader(inode, 0))
-        return false;
-    evictions_.try_emplace(inode);
-    watch_reads(inode, context);
+    const bool may_be_cached = padding.is_pending() && padding.last_attempt != padding.last_reply;
+    if ((!may_be_cached && !is_being_filled(padding, context)) || !may_evict(inode)) return false;
     send_eviction(inode, 1, context);
     return true;
 }
@@ -38,30 +59,41 @@ void KernelSizes::after_eviction(uint64_t inode, Next next, Context& context) {
 }
 
 void KernelSizes::send_eviction(uint64_t inode, uint32_t round, Context& context) {
-    const Padding& padding = bounds_.at(inode).padding;
+    evictions_.try_emplace(inode);
+    watch_reads(inode, context);
+    const Bounds& bounds = bounds_.at(inode);
+    const uint64_t last_byte = std::max<uint64_t>(bounds.high, 1) - 1;
+    const uint64_t offset = bounds.padding.is_pending() ? bounds.padding.last_end : last_byte;
+    const uint64_t bytes =
+        mount_.kernel.traits().page_bytes() != 0 ? mount_.kernel.traits().page_bytes() : page_bytes();
+    const Eviction eviction{.reply = bounds.padding.last_reply,
+                            .event = ++padding_events_,
+                            .began_us = context.now_us(),
+                            .page = offset / bytes * bytes,
+                            .is_last_page = offset / bytes == last_byte / bytes};
     pb::ForgetCached request;
     pb::InodeStep& step = *request.mutable_step();
     step.set_kind(pb::InodeStep::EVICT_PAGE);
     step.set_inode(inode);
-    step.set_offset(padding.last_end);
+    step.set_offset(offset);
     step.set_path(mount_.kernel.path_of(inode));
-    const auto ended = [this, inode, round, reply = padding.last_reply, began_us = context.now_us()](
-                           const Message& result, Context& turn) {
+    const auto ended = [this, inode, round, eviction](const Message& result, Context& turn) {
         const pb::StatusCode code =
             result->has_kernel_reply() ? result->kernel_reply().status().code() : pb::STATUS_DEADLINE_EXCEEDED;
         if (const auto found = bounds_.find(inode); found != bounds_.end()) {
             Padding& now = found->second.padding;
             if (code == pb::STATUS_OK) {
-                now.evicted = reply;
-                now.evicted_us = began_us;
-                if (!now.has_orphans()) now.retired = std::max(now.retired, reply);
-                if (now.last_reply > reply && round < kEvictionRoundsMax) return send_eviction(inode, round + 1, turn);
+                now.evicted = eviction;
+                if (!now.has_orphans()) now.retired = std::max(now.retired, eviction.reply);
+                if ((now.last_reply > eviction.reply || is_being_filled(now, turn)) && round < kEvictionRoundsMax)
+                    return send_eviction(inode, round + 1, turn);
             }
             now.last_attempt = now.last_reply;
+            now.last_read.reset();
             if (!now.is_pending()) now.suspects.clear();
             // A write has its page until the reply.
             const bool may_be_held = code == pb::STATUS_EAGAIN || code == pb::STATUS_DEADLINE_EXCEEDED;
-            if (may_be_held && found->second.unanswered_end == 0) suspect_all_readers(inode, turn);
+            if (may_be_held && now.is_pending() && found->second.unanswered_end == 0) suspect_all_readers(inode, turn);
         }
         const auto waiting = evictions_.extract(inode);
         for (const Next& next : waiting.mapped()) next(turn);
@@ -109,31 +141,63 @@ uint64_t KernelSizes::evict_for(const pb::KernelCall& request, Context& context)
     return evictions_.contains(inode) ? inode : 0;
 }
 
-void KernelSizes::drop_in_batch(const pb::ForgetCached& batch, const Drop& drop, Context& context) {
-    std::vector<uint64_t> inodes;
-    for (const pb::Changes::Change& change : batch.changes()) {
-        if (change.name().empty() && change.kept_bytes() != UINT64_MAX && bounds_.contains(change.inode()))
-            inodes.push_back(change.inode());
-    }
+void KernelSizes::drop_in_batch(const std::shared_ptr<pb::ForgetCached>& batch, const Drop& drop, Context& context) {
+    const auto inodes = std::make_shared<std::vector<uint64_t>>();
     const Next dropped = [this, inodes](Context& turn) {
-        for (const uint64_t inode : inodes) {
+        for (const uint64_t inode : *inodes) {
             end_drop(inode);
             outwait_orphans(inode, turn);
         }
     };
-    const auto left = std::make_shared<size_t>(inodes.size() + 1);
+    const auto left = std::make_shared<size_t>(1);
     const Next arrive = [left, drop, dropped](Context& turn) {
         if (--*left == 0) drop(dropped, turn);
     };
-    for (const uint64_t inode : inodes) {
-        const auto evicted = [this, inode, arrive](Context& turn) {
-            begin_drop(inode);
+    for (pb::Changes::Change& change : *batch->mutable_changes()) {
+        if (!change.name().empty() || change.kept_bytes() == UINT64_MAX || !bounds_.contains(change.inode())) continue;
+        ++*left;
+        const auto tried = [this, batch, &change, inodes, arrive](bool is_done, Context& turn) {
+            if (is_done) {
+                change.set_kept_bytes(UINT64_MAX);
+            } else {
+                inodes->push_back(change.inode());
+                begin_drop(change.inode());
+            }
             arrive(turn);
         };
-        watch_reads(inode, context);
-        after_eviction(inode, evicted, context);
+        drop_around_last_page(change.inode(), change.kept_bytes(), padding_events_, tried, context);
     }
     arrive(context);
+}
+
+// A page that is filled after the eviction has the new content, so the invalidation can leave it to its readers.
+void KernelSizes::drop_around_last_page(uint64_t inode, uint64_t from, uint64_t event, const Tried& tried,
+                                        Context& context) {
+    if (!may_evict(inode)) return tried(false, context);
+    if (const auto running = evictions_.find(inode); running != evictions_.end()) {
+        const auto again = [this, inode, from, event, tried](Context& turn) {
+            drop_around_last_page(inode, from, event, tried, turn);
+        };
+        running->second.emplace_back(again);
+        return;
+    }
+    send_eviction(inode, 1, context);
+    evictions_.at(inode).emplace_back([this, inode, from, event, tried](Context& turn) {
+        const auto found = bounds_.find(inode);
+        const Eviction evicted = found == bounds_.end() ? Eviction() : found->second.padding.evicted;
+        if (evicted.event <= event || !evicted.is_last_page) return tried(false, turn);
+        if (from >= evicted.page) return tried(true, turn);
+        pb::ForgetCached request;
+        pb::InodeStep& step = *request.mutable_step();
+        step.set_kind(pb::InodeStep::DROP_PAGES);
+        step.set_inode(inode);
+        step.set_offset(from);
+        step.set_length(evicted.page - from);
+        const auto done = [tried](const Message& reply, Context& last) {
+            tried(reply->kernel_reply().status().code() == pb::STATUS_OK, last);
+        };
+        mount_.requests.ask_kernel(std::move(request), done, turn, kNoTimeoutUs);
+    });
 }
 
 void KernelSizes::begin_drop(uint64_t inode) {
@@ -149,7 +213,8 @@ void KernelSizes::note_orphans(uint64_t inode) {
     const auto found = bounds_.find(inode);
     if (found == bounds_.end()) return;
     Padding& padding = found->second.padding;
-    if (!padding.is_pending() || padding.evicted == padding.last_reply || readers_of(inode, {}).empty()) return;
+    if (!padding.is_pending() || padding.evicted.reply == padding.last_reply || readers_of(inode, {}).empty()) return;
+    if (!padding.has_orphans()) padding.evicted_before_orphan_us = padding.evicted.began_us;
     if (std::exchange(padding.orphaned, padding.last_reply) != padding.last_reply) padding.idle_handles.clear();
 }
 
@@ -162,7 +227,7 @@ void KernelSizes::outwait_orphans(uint64_t inode, Context& context) {
         if (bounds == bounds_.end() || bounds->second.padding.orphaned != reply) return;
         Padding& padding = bounds->second.padding;
         padding.orphaned = 0;
-        padding.retired = std::max(padding.retired, padding.evicted);
+        padding.retired = std::max(padding.retired, padding.evicted.reply);
     };
     await_readers(inode, 0, released, context);
 }

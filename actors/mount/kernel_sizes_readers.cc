@@ -36,7 +36,7 @@ void KernelSizes::note_call(const Call& call) {
         Padding& padding = found->second.padding;
         padding.suspects.erase(call.handle);
         if (const auto overread = padding.overreads.find(call.handle); overread != padding.overreads.end())
-            overread->second.has_new_bytes = false;
+            overread->second.phase = Overread::Phase::kAtEnd;
         if (padding.has_orphans() && padding.idle_handles.size() < kAwaitedReadersMax)
             padding.idle_handles.insert(call.handle);
     }
@@ -169,7 +169,7 @@ std::set<uint32_t> KernelSizes::awaited_threads(uint64_t inode, uint64_t writer,
     std::set<uint64_t> idle = padding.has_orphans() ? padding.idle_handles : std::set<uint64_t>();
     idle.merge(mount_.calls.handles_in_calls());
     // A read that began before an eviction would have kept the page in the cache.
-    idle.merge(handles_within_size(inode, context.now_us(), padding.evicted_us));
+    idle.merge(handles_within_size(inode, context.now_us(), padding.evicted.began_us));
     idle.insert(writer);
     return readers_of(inode, idle);
 }

@@ -13,6 +13,9 @@ namespace {
 constexpr uint64_t kSuspectPauseUs = 1'000;
 // For the reads that began while the kernel still had the attributes.
 constexpr uint64_t kWatchDelayUs = 1'000'000;
+// A read that has not got the page after this time would have to stall a second time to see padding.
+constexpr uint64_t kOverreadMaxUs = 200'000;
+constexpr uint64_t kRefillMaxUs = 5'000;
 
 }  // namespace
 
@@ -36,16 +39,18 @@ bool KernelSizes::watches_reads(uint64_t inode, uint64_t now_us) const {
 void KernelSizes::note_answer(const Call& call, const pb::KernelReply& reply, const Context& context) {
     if (call.kind != pb::KernelCall::kQuestion || call.handle == 0 || !mount_.names.is_hidden(call.thread)) return;
     const auto found = bounds_.find(reply.attributes().inode());
-    if (found == bounds_.end()) return;
+    const auto handle = mount_.files.handles().find(call.handle);
+    if (found == bounds_.end() || handle == mount_.files.handles().end() || !handle->second.reads) return;
     std::map<uint64_t, Overread>& overreads = found->second.padding.overreads;
     const auto is_closed = [this](const auto& read) { return !mount_.files.handles().contains(read.first); };
     if (!overreads.contains(call.handle)) std::erase_if(overreads, is_closed);
     Overread& overread = overreads[call.handle];
     const uint64_t size = found->second.latest;
     // With cached attributes, its next read would make no call.
-    overread = {.answered_us = context.now_us(),
+    const bool finds_bytes = size != overread.size && reply.remember_ms() == 0;
+    overread = {.active_us = context.now_us(),
                 .size = size,
-                .has_new_bytes = size != overread.size && reply.remember_ms() == 0};
+                .phase = finds_bytes ? Overread::Phase::kFindsBytes : Overread::Phase::kAtEnd};
 }
 
 std::set<uint64_t> KernelSizes::handles_within_size(uint64_t inode, uint64_t now_us, uint64_t since_us) const {
@@ -56,8 +61,8 @@ std::set<uint64_t> KernelSizes::handles_within_size(uint64_t inode, uint64_t now
         return handles;
     for (const auto& [handle, thread] : file->openers) {
         const auto overread = padding.overreads.find(handle);
-        if (overread == padding.overreads.end() || overread->second.answered_us < since_us ||
-            now_us >= overread->second.answered_us + kReaderWaitMaxUs)
+        if (overread == padding.overreads.end() || overread->second.active_us < since_us ||
+            now_us >= overread->second.active_us + kReaderWaitMaxUs)
             handles.insert(handle);
     }
     return handles;
@@ -72,6 +77,18 @@ void KernelSizes::note_filler(uint64_t inode, const File::Read& read, Context& c
     const bool is_resized = resize != resizes_.end() && (resize->second.attempt || resize->second.steps != 0);
     const bool is_dropped = is_resized || drops_.contains(inode) || bounds.truncations > 0;
     if (is_dropped) note_orphans(inode);
+    if (const auto found = padding.overreads.find(read.handle); found != padding.overreads.end()) {
+        Overread& overread = found->second;
+        overread.size = bounds.latest;
+        // A read fills the page again if an eviction was faster than its copy. But tail also goes on with exact reads.
+        if (overread.phase == Overread::Phase::kFindsBytes) {
+            overread.phase = Overread::Phase::kHasFilled;
+        } else if (overread.phase == Overread::Phase::kHasFilled &&
+                   context.now_us() > overread.active_us + kRefillMaxUs) {
+            overread.phase = Overread::Phase::kMayHaveEnded;
+        }
+        if (overread.phase != Overread::Phase::kAtEnd) overread.active_us = context.now_us();
+    }
     padding.suspects.erase(read.handle);  // It has let go of the earlier page.
     if (!mount_.names.is_hidden(read.call.thread) || (!is_dropped && !bounds.coming_write)) return;
     watch_reads(inode, context);
@@ -101,7 +118,8 @@ std::set<uint64_t> KernelSizes::suspects_of(uint64_t inode, uint64_t now_us) con
     for (const auto& [handle, since_us] : padding.suspects) add(handle, since_us);
     if (!padding.has_orphans() || planted("overread-not-suspected")) return handles;
     for (const auto& [handle, overread] : padding.overreads) {
-        if (overread.has_new_bytes) add(handle, overread.answered_us);
+        const bool has_ended = overread.active_us + kOverreadMaxUs < padding.evicted_before_orphan_us;
+        if (overread.may_have_page() && !has_ended) add(handle, overread.active_us);
     }
     return handles;
 }

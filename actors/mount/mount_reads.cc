@@ -20,6 +20,7 @@ void MountReads::read(const Call& call, const pb::ReadFile& request, Context& co
     file->may_cache_end = true;
     if (file->notes_read) note_read(inode, context);
     const File::Read read{call, request.offset(), request.length(), request.fills_cache(), request.handle()};
+    mount_.sizes.note_read(inode, read);
     const auto go_on = [this, inode, read](Context& turn) {
         if (!mount_.calls.has_ended(read.call)) read_on(mount_.files.at(inode), inode, read, turn);
     };

@@ -149,7 +149,7 @@ void MountWatch::send_invalidations(Context& context) {
         };
         mount_.requests.ask_kernel(std::move(*kept), done, turn, kNoTimeoutUs);
     };
-    mount_.sizes.drop_in_batch(*kept, drop, context);
+    mount_.sizes.drop_in_batch(kept, drop, context);
 }
 
 void MountWatch::end_batch(Context& context) {

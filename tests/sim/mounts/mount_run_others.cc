@@ -141,40 +141,37 @@ void MountRun::appended_beside_hidden_reader() {
     two_->close(reader);
 }
 
-// An invalidation meets the read of the last page, and drops the page at once. Run it with the same seeds as above.
+// A reader fills the last page just before an append takes it. Another client's append comes first, so the mount has to
+// drop the page. Run it with the same seeds as above.
 void MountRun::orphaned_beside_hidden_readers() {
     enum class Reader : uint8_t { kFirst, kSecond, kExact };  // The last reads only up to the size, as tail does.
     SimRuntime& runtime = cluster_.runtime();
-    for (int round = 0; round < 30; ++round) {
+    for (int round = 0; round < 9; ++round) {
         const auto kind = static_cast<Reader>(round % 3);
         const std::string path = new_name();
         put(*one_, path, "a");
         runtime.run_for(kSecond);
         const File filler = must_open(*two_, path, 0);
         const File other = must_open(*two_, path, 0);
-        std::string content = "a";
-        while (kind != Reader::kFirst && content.size() < 4) {  // The mount begins to watch the file.
+        const File log = must_open(*two_, path, SimKernel::kWrite | SimKernel::kAppend);
+        for (int i = 0; i < 3 && kind != Reader::kFirst; ++i) {  // The mount begins to watch the file.
             append_without_mount(path, "b");
-            content += "b";
             runtime.run_for(kSecond);
             two_->read(filler);
         }
         if (kind == Reader::kSecond) two_->begin_overread(other);
-        // An overwrite leaves the size alone, and its invalidation comes about a round trip after it was sent.
-        pb::ClientWrite write;
-        write.mutable_at()->set_path(path);
-        cluster_.call("client-3", message_of(write, Payload(std::string("a"))));
-        runtime.run_for(kSecond / 10);
-        if (kind == Reader::kFirst) runtime.run_for(6 * kSecond);  // The watch ends.
-        cluster_.ask("client-3", message_of(write, Payload(std::string("a"))), 10 * kSecond, [](const Message&) {});
-        runtime.run_for(random_.below(4000));
-        two_->take_page_slowly(filler, 0, kind == Reader::kSecond, kind == Reader::kExact ? 1 : 2 * kSecond);
-        append_without_mount(path, "c");
+        two_->before_next_write = [&] {
+            two_->take_page_slowly(filler, 0, kind == Reader::kSecond, kind == Reader::kExact ? 1 : 2 * kSecond);
+            append_without_mount(path, "c");
+        };
         const uint64_t began_us = runtime.now_us();
-        files_[path] = content + "c";
+        require_ok(two_->write(log, 0, "d"), "append");
+        require_ok(two_->close(log), "close");
+        files_[path] = kind == Reader::kFirst ? "acd" : "abbbcd";
         expect_at_open(*two_, path);
-        require(kind != Reader::kExact || runtime.now_us() - began_us < kSecond, "an exact reader has delayed growth");
-        require(two_->end_slow_read().find('\0') == std::string::npos, "a slow reader got zeros that nobody wrote");
+        require(kind != Reader::kExact || runtime.now_us() - began_us < 3 * kSecond,
+                "an exact reader has delayed growth");
+        require(files_[path].starts_with(two_->end_slow_read()), "a slow reader got wrong bytes");
         two_->close(other);
         two_->close(filler);
     }

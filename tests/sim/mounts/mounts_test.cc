@@ -86,7 +86,7 @@ TEST(SimMounts, growth_waits_for_just_those_hidden_readers_that_may_have_an_orph
     };
     EXPECT_EQ(first_violation(""), "");
     for (const char* bug : {"unwatched-filler-not-suspected", "overread-not-suspected"})
-        EXPECT_EQ(first_violation(bug), "a slow reader got zeros that nobody wrote") << bug;
+        EXPECT_EQ(first_violation(bug), "a slow reader got wrong bytes") << bug;
     EXPECT_EQ(first_violation("every-filler-suspected"), "an exact reader has delayed growth");
 }
 

@@ -43,6 +43,7 @@ SimKernel::SimKernel(SimCluster& cluster, std::string id, uint64_t seed, bool as
     cluster_.add_mount(id_, start_, this);
     pb::KernelCall traits;
     traits.mutable_traits()->set_root_inode(kRoot);
+    traits.mutable_traits()->set_page_bytes(kPageBytes);
     traits.mutable_traits()->set_expires_names(seed % 4 != 3);
     cluster_.runtime().node(id_)->send(pb::ACTOR_MOUNT, message_of(std::move(traits)));
 }
@@ -502,6 +503,7 @@ pb::StatusCode SimKernel::write(const File& file, uint64_t offset, const std::st
         asked.mutable_question()->mutable_get_extended_attribute()->set_name("security.capability");
         await(begin(std::move(asked)));
     }
+    if (before_next_write) std::exchange(before_next_write, nullptr)();
     const auto has_locks = [&] {
         if ((file.flags & kAppend) != 0) offset = inode.attributes.size();
         const auto page = inode.reading.lower_bound(offset / kPageBytes);
@@ -509,7 +511,6 @@ pb::StatusCode SimKernel::write(const File& file, uint64_t offset, const std::st
     };
     if (!has_locks() && !cluster_.runtime().run_until(has_locks, kAnswerUs))
         throw MountViolation("a write never got the locks of its inode and pages");
-    if (before_next_write) std::exchange(before_next_write, nullptr)();
     inode.write_end = offset + bytes.size();
     for (uint64_t at = offset; at < offset + bytes.size() && bytes.size() <= 64 * kPageBytes; ++at) {
         const bool is_whole = at % kPageBytes == 0 && at + kPageBytes <= offset + bytes.size();

@@ -137,7 +137,7 @@ class SimKernel final : public Port {
     // If set, threads compute instead of sleeping between their calls, and have used this much CPU time.
     std::optional<uint64_t> busy_threads_cpu_ms;
     uint64_t hidden_waits = 0;  // How often the mount has waited for readers that it cannot see.
-    // Runs once, when a write has its locks.
+    // Runs once, just before a write takes its page.
     std::function<void()> before_next_write;
     uint64_t write_delay_us = 0;      // Between the reply to a write and the moment at which its thread sets the size.
     bool refuses_inode_lock = false;  // As if the mount's user had no permission to write the file.
