@@ -5,19 +5,25 @@ import itertools
 import mmap
 import os
 import random
+import signal
 import subprocess
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 # isort: split
-from harness import long_running, main
+from harness import long_running, main, wait_until
 from mount_guarantees_test import ROUNDS, get, put
 from mount_test import FORK, MountTest, checked
 
 LINE = b"y" * 19 + b"\n"
+
+
+def close_after_unmount(descriptor):
+    with suppress(OSError):  # The flush fails with ENOTCONN.
+        os.close(descriptor)
 
 
 class TwoMounts(MountTest):
@@ -151,6 +157,19 @@ class HiddenReaders(Readers):
                 self.assertEqual(tail.stdout.read(151 * len(LINE)), 151 * LINE)
             finally:
                 tail.terminate()
+
+    def test_a_mount_that_is_stopped_stores_mapped_pages(self):
+        for page in range(3):
+            put(f"{self.here}-{page}", b"." * (2 * mmap.PAGESIZE + 100))
+            mapped = mmap.mmap(file := os.open(f"{self.here}-{page}", os.O_RDWR), 0)
+            self.addCleanup(mapped.close)
+            self.addCleanup(close_after_unmount, file)
+            mapped[page * mmap.PAGESIZE] = ord("m")
+        top = os.path.dirname(self.here)
+        os.kill(int(checked("pgrep", "-nf", f"sandstore mount .* {top}$")), signal.SIGTERM)
+        wait_until("it is unmounted", lambda: f" {top} " not in Path("/proc/mounts").read_text())
+        for page in range(3):
+            self.assertEqual(get(f"{self.there}-{page}").index(b"m"), page * mmap.PAGESIZE)
 
     def test_a_file_grows_while_its_last_page_is_mapped(self):
         put(self.here, LINE)

@@ -198,6 +198,7 @@ class SimKernel final : public Port {
     Message call(pb::KernelCall request, Payload bytes = {});
     uint64_t now_us();  // By the machine's clock.
     void probe_threads(const Message& request);
+    void after_reply(const Pending& call, const std::function<void()>& next);
     using Evicted = std::function<void(pb::StatusCode code)>;
     void run_eviction(uint64_t inode, uint64_t page, const Evicted& done);
     void evict_page(uint64_t inode, uint64_t page, uint64_t deadline_us, const Evicted& done);

@@ -147,11 +147,22 @@ void SimKernel::evict_page(uint64_t inode, uint64_t page, uint64_t deadline_us, 
         1000, [this, inode, page, deadline_us, done] { evict_page(inode, page, deadline_us, done); }, id_);
 }
 
+void SimKernel::after_reply(const Pending& call, const std::function<void()>& next) {
+    call->reply ? next() : later([this, call, next] { after_reply(call, next); });
+}
+
+// It writes dirty pages back first.
 void SimKernel::run_drop(const pb::InodeStep& step, std::function<void()> done) {
     const auto found = inodes_.find(step.inode());
     if (found == inodes_.end() || (step.only_if_mapped() && found->second.dirty.empty())) return done();
     invalidate_attributes(step.inode());
     const uint64_t last = step.length() == 0 ? UINT64_MAX : (step.offset() + step.length() - 1) / kPageBytes;
+    if (const auto dirty = found->second.dirty.lower_bound(step.offset() / kPageBytes);
+        dirty != found->second.dirty.end() && *dirty <= last) {
+        pb::InodeStep rest = step;
+        rest.set_only_if_mapped(false);
+        return after_reply(begin_writeback(step.inode(), *dirty), [this, rest, done] { run_drop(rest, done); });
+    }
     drop_pages(step.inode(), step.offset() / kPageBytes, last, std::move(done));
 }
 
