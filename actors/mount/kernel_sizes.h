@@ -127,7 +127,8 @@ class KernelSizes : public MountPart {
     void note_read(uint64_t inode, const File::Read& read);
     void after_eviction(uint64_t inode, Next next, Context& context);
     void before_drop(uint64_t inode, Next next, Context& context);  // `next` makes the kernel drop the pages.
-    // Takes over the pages of files with hidden readers. `drop` sends the batch, and runs its argument when the kernel has carried it out.
+    // Takes over the pages of files with hidden readers. `drop` sends the batch, and runs its argument when the kernel
+    // has carried it out.
     using Drop = std::function<void(const Next& dropped, Context& context)>;
     void drop_in_batch(const std::shared_ptr<pb::ForgetCached>& batch, const Drop& drop, Context& context);
     // Answers the request for attributes that InodeStep.EVICT_PAGE has caused. Returns false if the inode is no file.
@@ -345,7 +346,7 @@ class KernelSizes : public MountPart {
     void forget_cached_padding(Padding* padding);
     static bool has_taken_size(const pb::ThreadState& state, PaddedRead* read, const Context& context);
 
-    // kernel_sizes_evictions.cc
+    // kernel_sizes_hidden.cc
     bool evict(uint64_t inode, Context& context);  // Starts an eviction if one is needed. Returns whether one runs.
     void send_eviction(uint64_t inode, uint32_t round, Context& context);
     bool may_evict(uint64_t inode) const;
@@ -357,8 +358,6 @@ class KernelSizes : public MountPart {
     void end_drop(uint64_t inode);
     void note_orphans(uint64_t inode);  // The padded page is being dropped.
     void outwait_orphans(uint64_t inode, Context& context);
-
-    // kernel_sizes_suspects.cc
     void watch_reads(uint64_t inode, Context& context);
     // Those that are known to be in no overread, apart from any that were last active before `since_us`.
     std::set<uint64_t> handles_within_size(uint64_t inode, uint64_t now_us, uint64_t since_us) const;
