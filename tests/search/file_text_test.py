@@ -401,7 +401,8 @@ class FileText(ClusterTest):
                     with contextlib.suppress(OSError):
                         for child in children.read_text().split():
                             process = pathlib.Path("/proc", child)
-                            if process != other_than and (process / "comm").read_text() == "sleep\n":
+                            # Until it sleeps, the dynamic loader has files open.
+                            if process != other_than and " (sleep) S " in (process / "stat").read_text():
                                 return process
                 return None
             return wait_until("a reader waits", find)
