@@ -21,6 +21,7 @@
 #include "runtime/features/objects.h"
 #include "runtime/members.h"
 #include "runtime/message_of.h"
+#include "runtime/node_condition.h"
 #include "runtime/node_pools.h"
 #include "runtime/planted.h"
 
@@ -106,7 +107,7 @@ void FileService::receive(Message message, Context& context) {
             if (message->timer_fired().timer_id() == lease_timer_) return tend_leases(true, context);
             return on_timer_fired(context);
         case pb::Envelope::kPeerView:
-            return on_peer_view(message->peer_view());
+            return on_peer_view(message->peer_view(), context);
         case pb::Envelope::kPeerUp:
             members_changed();
             return nodes_.set_up(message->peer_up().node_id(), true);
@@ -175,7 +176,9 @@ void FileService::on_role_changed(const pb::RoleChanged& role, Context& context)
     members_changed();
 }
 
-void FileService::on_peer_view(const pb::PeerView& view) {
+void FileService::on_peer_view(const pb::PeerView& view, const Context& context) {
+    impaired_since_us_ =
+        is_impaired(view.condition()) ? std::optional(impaired_since_us_.value_or(context.now_us())) : std::nullopt;
     nodes_.set_view(view);
     advice_.Clear();
     PeerTable peers;

@@ -187,6 +187,7 @@ class FileService final : public Actor {
     void note_clock(uint64_t clock_us, const Context& context);
     void plan_housekeeping(Context& context);
     void advance_clock(Context& context);
+    bool holds_leases(const Context& context) const;
     void on_housekeeping_ended(const pb::Status& status, Context& context);
     void answer_lease_query(const pb::Query& query, pb::QueryResult* result, Context& context);
     bool is_clock_unknown() const;
@@ -196,7 +197,7 @@ class FileService final : public Actor {
     void on_clock_failed(const pb::Status& status, Context& context);
     void resume_waiting(Context& context);
     void refuse_waiting(const pb::Status& status, Context& context);
-    void on_peer_view(const pb::PeerView& view);
+    void on_peer_view(const pb::PeerView& view, const Context& context);
     // `since_us`: when the write arrived, or 0 if Raft refused it.
     void note_stalled_commit(uint64_t since_us, Context& context);
     void check_stalled_commits(Context& context);
@@ -237,6 +238,7 @@ class FileService final : public Actor {
     uint64_t hurry_until_us_ = 0;  // By this node's clock: overdue work has advanced lately.
     TimerId housekeeping_ = 0;
     bool housekeeping_proposed_ = false;
+    std::optional<uint64_t> impaired_since_us_;  // Of this node.
     uint64_t next_number_ = 1;
     std::map<RequestId, Pending> pending_;
     Admission admission_;

@@ -19,6 +19,7 @@ namespace {
 constexpr uint64_t kHousekeepingBacklogUs = 60'000'000;
 constexpr uint64_t kHurriedHousekeepingEveryUs = 20'000;
 constexpr uint64_t kHousekeepingHurryUs = 10'000'000;  // Work that stops advancing returns to the usual pace.
+constexpr uint64_t kImpairedLeaseHoldUs = 30'000'000;
 
 }  // namespace
 
@@ -109,7 +110,14 @@ void FileService::plan_housekeeping(Context& context) {
 
 void FileService::on_timer_fired(Context& context) {
     housekeeping_ = 0;
-    if (is_leader() && started_) advance_clock(context);
+    if (!is_leader() || !started_) return;
+    holds_leases(context) ? plan_housekeeping(context) : advance_clock(context);
+}
+
+// Keepalives may not reach an impaired leader. It is handing over, and the election will renew all leases.
+bool FileService::holds_leases(const Context& context) const {
+    return renewals_.has_clients() && !is_clock_unknown() && impaired_since_us_ &&
+           context.now_us() < *impaired_since_us_ + kImpairedLeaseHoldUs;
 }
 
 // Reads the clock if this term has none yet, and otherwise writes its current value to the log.

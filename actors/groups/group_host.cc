@@ -18,6 +18,7 @@
 #include "runtime/check.h"
 #include "runtime/disk/page_format.h"
 #include "runtime/message_of.h"
+#include "runtime/node_condition.h"
 #include "runtime/planted.h"
 #include "runtime/standby.h"
 #include "runtime/text.h"
@@ -535,7 +536,7 @@ void GroupHost::start(const pb::Group& group, Context& context) {
     if (files.is_search_table()) files.set_feature_level(std::max(cluster_level_, kSearchLevel));
     context.send({pb::ACTOR_FILES, id}, message_of(std::move(files)));
     send_addresses(id, context);
-    if (peers_.view().slow_sync_us() > 0) send_slow_sync(id, context);
+    if (peers_.view().slow_sync_us() > 0 || is_impaired(peers_.view().condition())) send_own_condition(id, context);
     if (group.has_shard()) {
         run_shard(group, context);
     } else {

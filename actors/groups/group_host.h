@@ -190,7 +190,7 @@ class GroupHost final : public Actor {
     void on_groups_alive(const Message& message, Context& context);
     void tell_peer(const std::string& node, bool up, Context& context);
     void on_peer_view(const pb::PeerView& view, Context& context);
-    void send_slow_sync(uint32_t group, Context& context) const;
+    void send_own_condition(uint32_t group, Context& context) const;
     void spread_leaders(Context& context);
     void tell_what_is_here(Context& context);
 

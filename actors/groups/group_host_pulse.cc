@@ -4,6 +4,7 @@
 
 #include "actors/groups/group_host.h"
 #include "runtime/message_of.h"
+#include "runtime/node_condition.h"
 #include "runtime/standby.h"
 #include "runtime/text.h"
 
@@ -69,16 +70,18 @@ void GroupHost::tell_peer(const std::string& node, bool up, Context& context) {
 }
 
 void GroupHost::on_peer_view(const pb::PeerView& view, Context& context) {
-    const bool has_same_disks = view.slow_sync_us() == peers_.view().slow_sync_us();
+    const bool is_unchanged = view.slow_sync_us() == peers_.view().slow_sync_us() &&
+                              is_impaired(view.condition()) == is_impaired(peers_.view().condition());
     peers_.set(view);
-    if (has_same_disks) return;
-    for (const auto& [group, life] : running_) send_slow_sync(group, context);
+    if (is_unchanged) return;
+    for (const auto& [group, life] : running_) send_own_condition(group, context);
 }
 
-// The group's FileService passes it on to clients, and needs nothing else of the view.
-void GroupHost::send_slow_sync(uint32_t group, Context& context) const {
+// The group's FileService needs nothing else of the view.
+void GroupHost::send_own_condition(uint32_t group, Context& context) const {
     pb::PeerView view;
     view.set_slow_sync_us(peers_.view().slow_sync_us());
+    *view.mutable_condition() = peers_.view().condition();
     context.send({pb::ACTOR_FILES, group}, message_of(std::move(view)));
 }
 

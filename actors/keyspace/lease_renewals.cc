@@ -12,6 +12,7 @@ void LeaseRenewals::answer(const pb::ReadKeyspace& query, uint64_t clock_us, pb:
     result->set_lease_left_us(std::min(ttl_us, expiry_us - std::min(expiry_us, clock_us)));
     if (!query.renews() || expiry_us <= clock_us || (!is_known && size() >= kLeasesMax)) return;
     renewals_[result->lease().id()] = {clock_us, false};
+    has_clients_ = true;
     result->set_renewed(true);
 }
 

@@ -20,6 +20,7 @@ class LeaseRenewals {
     // Completes the result of a linearizable time-to-live query, and renews the lease if the query asks for that.
     // `clock_us` is the leader's cluster clock.
     void answer(const pb::ReadKeyspace& query, uint64_t clock_us, pb::KeyspaceResult* result);
+    bool has_clients() const { return has_clients_; }  // A lease has been renewed here.
     size_t size() const { return renewals_.size(); }
     pb::ChangeKeyspace::Renewals propose();  // For the one housekeeping command in flight.
     void note_applied();                     // That command has succeeded.
@@ -31,6 +32,7 @@ class LeaseRenewals {
     };
 
     std::map<int64_t, Renewal> renewals_;  // By lease.
+    bool has_clients_ = false;
 };
 
 }  // namespace sandstore::keyspace

@@ -6,6 +6,7 @@
 #include <list>
 
 #include "client/client_actor.h"
+#include "runtime/message_of.h"
 #include "runtime/text.h"
 #include "services/cluster/rows.h"
 #include "services/etcd/watch_hub.h"
@@ -48,7 +49,7 @@ class KeyspaceRun {
         std::list<Task<>> tasks;
     };
 
-    explicit KeyspaceRun(uint64_t seed) : dice_(seed, 36), cluster_(3, seed, options()) {
+    explicit KeyspaceRun(uint64_t seed, uint64_t probe_ms = 0) : dice_(seed, 36), cluster_(3, seed, options(probe_ms)) {
         cluster_.network().set_faults({.delay_min_us = kRoundTripUs / 2, .delay_max_us = kRoundTripUs / 2 + 100});
         for (const std::string& id : cluster_.ids()) addresses_[id] = SimNetwork::address_of(id);
         heal();
@@ -98,8 +99,9 @@ class KeyspaceRun {
     }
 
  private:
-    static SimOptions options() {
+    static SimOptions options(uint64_t probe_ms) {
         SimOptions options;
+        options.probe_ms = probe_ms;
         options.election_min_ms = 300;
         options.election_max_ms = 600;
         options.heartbeat_ms = 50;
@@ -280,6 +282,49 @@ TEST(SimKeyspace, keepalives_hold_a_lease_across_a_leader_change_with_few_log_en
     EXPECT_LT(last.applied_index(), index + 20);
     run.cluster().runtime().run_for(kSecond);
     EXPECT_EQ(run.finish(client.keep_alive(lease)).lease().ttl(), 0);
+}
+
+// Behind a congested link, neither keepalives nor a transfer of leadership get through, but heartbeats do.
+TEST(SimKeyspace, an_impaired_leader_leaves_leases_to_its_successor) {
+    KeyspaceRun run(7, 100);
+    SimNetwork& network = run.cluster().network();
+    const std::string leader = run.leader();
+    KeyspaceClient& client = run.client(leader);
+    pb::ChangeKeyspace grant;
+    grant.mutable_grant()->set_ttl(2);
+    const int64_t lease = run.finish(client.change(grant)).lease().id();
+    bool is_impaired = false;
+    network.take_over = [&](const std::string& from, const std::string&, Message& message) {
+        if (from != leader || !message->has_timeout_now()) return false;
+        is_impaired = true;
+        return true;
+    };
+    for (const std::string& id : run.cluster().ids()) {
+        if (id != leader) network.slow_down(leader, id, 250 * kMs);
+    }
+    for (int i = 0; i < 200 && !is_impaired; ++i) ASSERT_EQ(run.finish(client.keep_alive(lease)).lease().ttl(), 2);
+    ASSERT_TRUE(is_impaired);
+    run.cluster().runtime().run_for(3 * kSecond);
+    EXPECT_EQ(run.finish(client.keep_alive(lease)).lease().ttl(), 2);
+    EXPECT_NE(client.leader(), leader);
+    network.take_over = nullptr;
+}
+
+TEST(SimKeyspace, an_impaired_leader_that_stays_ends_leases_after_a_limited_time) {
+    KeyspaceRun run(7);
+    KeyspaceClient& client = run.client(run.leader());
+    pb::ChangeKeyspace grant;
+    grant.mutable_grant()->set_ttl(2);
+    const int64_t lease = run.finish(client.change(grant)).lease().id();
+    run.finish(client.change(put_of("a", "", lease)));
+    run.finish(client.keep_alive(lease));
+    pb::PeerView view;  // Raft is not told, so the node goes on leading.
+    view.mutable_condition()->set_slow(true);
+    run.cluster().runtime().node(run.leader())->send({pb::ACTOR_FILES, 1}, message_of(view));
+    run.cluster().runtime().run_for(25 * kSecond);
+    EXPECT_EQ(run.finish(client.read(get_of("a"))).page().count(), 1);
+    run.cluster().runtime().run_for(7 * kSecond);
+    EXPECT_EQ(run.finish(client.read(get_of("a"))).page().count(), 0);
 }
 
 // Applying takes no virtual time, so the test checks what a keepalive would wait for.
