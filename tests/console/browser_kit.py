@@ -247,6 +247,9 @@ class ConsoleTest(unittest.TestCase):
 
     def tearDown(self):
         browser = self.page.browser
+        if len(self.origins) > 1:  # Otherwise the page would go on polling that site during the next test.
+            ConsoleTest.user = None
+            browser.open("about:blank")
         own = tuple(f"{origin}/" for origin in self.origins)
         self.assertEqual([url for url in browser.requests() if not url.startswith(own) or url.endswith("/x")], [])
         # Chromium logs every response with a status from 400, such as the one for a bucket that has no policy.

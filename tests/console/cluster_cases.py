@@ -55,7 +55,6 @@ class Nodes(ConsoleTest):
         self.sees_partial_progress("Drain of node-2")
         page.sees(" chunks and 0 ranges left")
         self.assert_lacks("Remove node-2")
-        page.browser.open("about:blank")
 
     def test_overview_shows_a_failure_and_only_administrators_get_the_fixes(self):
         page, failed = self.page, self.store.nodes.nodes[2]

@@ -39,7 +39,6 @@ class Hosts(ConsoleTest):
     def test_hosts_show_their_drives_and_what_to_do_about_a_failure(self) -> None:
         hosts, page = self.start_hosts(), self.page
         self.open(self.origins[-1])
-        self.addCleanup(page.browser.open, "about:blank")
         page.log_in(ROOT_KEY)
         page.sees("Any 2 drives or any 1 host may still fail")
         page.sees("2 of 2 drives ready", ".badge")
