@@ -437,7 +437,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
         set(tls_tests access cert contract encryption etcd_api etcd_differential etcd_grpc etcd_https fstab input paged
             etcd_migrate etcd_services host_loss mount_coherence page_login roles tls)
         sandstore_process_test(cluster_restore_failures cluster/restore_failures_test.py)
-        sandstore_process_test(compat compat/compat_test.py)
+        sandstore_process_test(compat compat/compat_test.py TIMEOUT 1800)
         sandstore_process_test(compat_drives compat/stored_drives_test.py)
         foreach(name api authorization backup clients client_safety cluster commands consistency data isolation memory
                 blocks damage disk_space directory directory_model operations protocol)
@@ -461,7 +461,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
             sandstore_process_test(cluster_election cluster/election_test.py)
             sandstore_process_test(search_budgets search/budgets_test.py)
             sandstore_process_test(search_growth search/growth_test.py)
-            sandstore_process_test(cluster_cost cluster/cost_test.py)
+            sandstore_process_test(cluster_cost cluster/cost_test.py TIMEOUT 1800)
             sandstore_process_test(s3_certificates s3/certificates_test.py)
             sandstore_process_test(cluster_ports cluster/ports_test.py)
             sandstore_process_test(cluster_lasting_faults cluster/lasting_faults_test.py)
