@@ -427,6 +427,7 @@ class ClusterTest(unittest.TestCase):
     def _close(self, cluster):
         failed = self._failed()
         if failed:
+            print(*failed, sep="\n", flush=True)  # unittest would wait until the last case has ended.
             for process in [*cluster.nodes, cluster.etcd]:
                 if process and os.path.exists(process.log_path):
                     tail = "\n".join(process.log().splitlines()[-40:])
@@ -436,7 +437,7 @@ class ClusterTest(unittest.TestCase):
     def _failed(self):
         outcome = self._outcome
         errors = outcome.result.errors + outcome.result.failures if hasattr(outcome, "result") else outcome.errors
-        return any(test is self and text for test, text in errors)
+        return [text for test, text in errors if test is self and text]
 
     def assertRefused(self, process, *sentences, seconds=None):
         """The process ended by itself, with an error, and said why."""

@@ -8,6 +8,7 @@ RESULTS.cpu. A sanitizer's report from any process fails the suite, because a cl
 SANDSTORE_TEST_CASES is a JSON object that limits the suites it names to the cases that match a list of globs."""
 import json
 import os
+import re
 import runpy
 import shutil
 import subprocess
@@ -20,6 +21,7 @@ from xml.etree import ElementTree
 import isolation
 
 CASES = ElementTree.Element("testsuite")
+NOT_IN_XML = re.compile(r"\x1b\[[0-9;]*m|[\x00-\x08\x0b-\x1f\ud800-\udfff\ufffe\uffff]")  # Colours, too.
 
 
 class RecordedResult(unittest.TextTestResult):
@@ -44,8 +46,8 @@ class RecordedResult(unittest.TextTestResult):
 
     def stopTestRun(self):
         super().stopTestRun()
-        for test, _ in self.errors + self.failures:
-            self.record(test, "failure")
+        for test, traceback in self.errors + self.failures:
+            self.record(test, "failure", NOT_IN_XML.sub("", traceback))
 
 
 def run_script(results, command, cases):

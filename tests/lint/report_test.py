@@ -51,6 +51,10 @@ class ReportTest(unittest.TestCase):
     def test_names_the_failed_case(self):
         self.assertIn("Failed:\n  sample, 1 case\n      Cases.test_first", self.report(1, body="self.fail()"))
 
+    def test_says_why_a_case_failed(self):
+        output = self.report(1, body='self.fail("a wrong\\0 answer")')
+        self.assertRegex(output, r"(?s)sample, Cases.test_first:.*line 5, in test_first.*Error: a wrong answer")
+
     def test_crash_or_failed_program_is_a_failure(self):
         self.assertIn("the suite itself", self.report(1, body="os.kill(os.getpid(), 9)"))
         self.assertIn("the suite itself", self.report(1, command="false"))
