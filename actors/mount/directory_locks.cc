@@ -11,6 +11,7 @@ namespace {
 // A change begins with lookups under its locks, so a thread counts for this long after its last change.
 constexpr uint64_t kChangerUs = 1'000'000;
 constexpr uint32_t kIdleProbes = 2;  // A thread also sleeps while its call is still unread.
+constexpr uint64_t kSlowLookupUs = 50'000;
 constexpr size_t kChangersMax = 256;
 constexpr uint64_t kLocksHoldMaxUs = 500'000;  // Overlapping pauses must not starve a program.
 
@@ -56,6 +57,19 @@ bool DirectoryLocks::has_call(uint32_t thread) const {
     return mount_.calls.has_later_call({.thread = thread}, [](const Call&) { return true; });
 }
 
+bool DirectoryLocks::is_delayed(uint32_t thread, const Changer& changer, const Context& context) const {
+    const auto is_slow_lookup = [&](const Call& call) {
+        return call.kind == pb::KernelCall::kQuestion && call.since_us < changer.changed_us + kChangerUs &&
+               call.since_us + kSlowLookupUs <= context.now_us();
+    };
+    return changer.cpu.is_waiting() || mount_.calls.has_later_call({.thread = thread}, is_slow_lookup);
+}
+
+bool DirectoryLocks::has_delayed_rival(uint32_t mover, uint64_t parent, const Context& context) const {
+    const auto waits = [&](uint32_t thread) { return is_delayed(thread, changers_.at(thread), context); };
+    return has_change_in_flight(parent) || std::ranges::any_of(rivals_of(mover, parent, context), waits);
+}
+
 bool DirectoryLocks::has_rival_in_call(uint32_t mover, uint64_t parent, const Context& context) const {
     return has_change_in_flight(parent) ||
            std::ranges::any_of(rivals_of(mover, parent, context), [this](uint32_t thread) { return has_call(thread); });
@@ -70,8 +84,10 @@ std::vector<uint32_t> DirectoryLocks::rivals_of(uint32_t mover, uint64_t parent,
     for (const auto& [call, asked] : held_) harmless.insert(call.thread);
     std::vector<uint32_t> rivals;
     for (const auto& [thread, changer] : changers_) {
-        const bool is_active = changer.idle_probes < kIdleProbes && context.now_us() < changer.changed_us + kChangerUs;
-        if (is_active && changer.change.blocks_move(parent) && !harmless.contains(thread)) rivals.push_back(thread);
+        if (changer.idle_probes >= kIdleProbes || !changer.change.blocks_move(parent) || harmless.contains(thread))
+            continue;
+        if (context.now_us() < changer.changed_us + kChangerUs || is_delayed(thread, changer, context))
+            rivals.push_back(thread);
     }
     return rivals;
 }
@@ -83,8 +99,10 @@ void DirectoryLocks::probe_rivals(uint32_t mover, uint64_t parent, Context& cont
     const auto probed = [this](const Message& reply, Context&) {
         for (const pb::ThreadState& state : reply->kernel_reply().threads()) {
             const auto found = changers_.find(state.thread());
+            if (found == changers_.end()) continue;
             const bool is_idle = state.activity() == pb::ThreadState::IDLE && !has_call(state.thread());
-            if (found != changers_.end()) found->second.idle_probes = is_idle ? found->second.idle_probes + 1 : 0;
+            found->second.idle_probes = is_idle ? found->second.idle_probes + 1 : 0;
+            found->second.cpu.note(state);
         }
     };
     mount_.requests.ask_kernel(std::move(request), probed, context, kNoTimeoutUs);

@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "actors/mount/cpu_wait.h"
 #include "actors/mount/mount_part.h"
 
 namespace sandstore {
@@ -26,9 +27,11 @@ class DirectoryLocks : public MountPart {
     // `asked` is the name that it looks up, or the directory without a name.
     bool holds(const Call& call, const EntryName& asked, uint64_t directory);
 
-    // These three are about the locks for a move out of `parent`.
+    // These four are about the locks for a move out of `parent`.
     bool has_rival_in_call(uint32_t mover, uint64_t parent, const Context& context) const;  // That is not held.
     bool has_rival(uint32_t mover, uint64_t parent, const Context& context) const;  // Another thread may have one.
+    // A rival is waiting for the cluster or for a CPU, and so not for the mover.
+    bool has_delayed_rival(uint32_t mover, uint64_t parent, const Context& context) const;
     // Asks /proc which rivals have stopped. It takes two probes until has_rival() leaves one out.
     void probe_rivals(uint32_t mover, uint64_t parent, Context& context);
 
@@ -50,10 +53,12 @@ class DirectoryLocks : public MountPart {
         Change change;             // Its last one,
         uint64_t changed_us = 0;   // and when that was answered.
         uint32_t idle_probes = 0;  // That have found it asleep or gone, since its last call.
+        CpuWait cpu{};
     };
 
     bool has_change_in_flight(uint64_t parent) const;
     bool has_call(uint32_t thread) const;
+    bool is_delayed(uint32_t thread, const Changer& changer, const Context& context) const;
     std::vector<uint32_t> rivals_of(uint32_t mover, uint64_t parent, const Context& context) const;
 
     std::map<uint64_t, Change> changes_;            // Without an answer, by call.

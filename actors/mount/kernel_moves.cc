@@ -1,5 +1,6 @@
 #include "actors/mount/kernel_moves.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -19,6 +20,11 @@ constexpr uint64_t kMoverProbeUs = 2'000;
 constexpr uint64_t kMoverWaitMaxUs = 1'000'000;
 // The requests from before the move may still be unread when it has ended.
 constexpr uint64_t kUnreadRequestsUs = 5'000;
+constexpr uint64_t kMoveDelayMaxUs = 5'000'000;  // Other programs may be paused for as long.
+
+bool can_wait(const MountCall& call, const Context& context) {
+    return context.now_us() < call.since_us + kMoveDelayMaxUs;
+}
 
 }  // namespace
 
@@ -41,7 +47,7 @@ bool KernelMoves::holds_entry(const Call& call, const EntryName& name, uint64_t 
             if (found != moves_.end() && found->second.call == number) moves_.erase(found);
         };
         const Next moved = [this, end](Context& turn) { mount_.requests.after(kUnreadRequestsUs, end, turn); };
-        await_move(call, kMoverWaitMaxUs, moved, context);
+        await_move({.call = call, .left_us = kMoverWaitMaxUs}, moved, context);
     }
     return false;
 }
@@ -51,11 +57,15 @@ bool KernelMoves::holds_attempt(const Call& call, const EntryName& name, uint64_
     const AttemptKey key(call.thread, directory);
     const auto [found, is_first] = attempts_.try_emplace(key);
     Attempt& attempt = found->second;
-    if (attempt.is_repeated) return false;
+    if (attempt.is_repeated) {
+        // A program may have begun a change while the held lookup was served again.
+        const bool is_overtaken = attempt.call == call.number && can_wait(call, context) &&
+                                  mount_.directory_locks.has_delayed_rival(call.thread, former.first, context);
+        if (!is_overtaken) return false;
+    }
     attempt = {.call = call.number, .is_repeated = !is_first};
-    if (call.thread != 0 && mount_.directory_locks.has_rival(call.thread, former.first, context))
-        mount_.directory_locks.begin_pause(call.thread, former.first);
     if (is_first) {
+        pause_rivals(call.thread, former.first, context);
         // A repetition holds the new parent's lock, so it should not have to wait for this.
         mount_.directory_locks.probe_rivals(call.thread, former.first, context);
         limit_attempt(call, directory, context);
@@ -64,31 +74,44 @@ bool KernelMoves::holds_attempt(const Call& call, const EntryName& name, uint64_
     mount_.kernel.drop_entry(former);
     mount_.watch.send_invalidations(context);
     mount_.calls.stall(call, context);
-    const Repetition held{
-        .call = call, .name = name, .directory = directory, .old_parent = former.first, .drop = mount_.kernel.queued()};
-    await_rivals(held, context.now_us(), context);
+    Repetition held{.call = call, .name = name, .directory = directory, .old_parent = former.first};
+    held.drop = mount_.kernel.queued();
+    held.delayed_us = held.served_us = context.now_us();
+    await_rivals(held, context);
     return true;
+}
+
+bool KernelMoves::pause_rivals(uint32_t thread, uint64_t old_parent, const Context& context) {
+    const bool has_rival = mount_.directory_locks.has_rival(thread, old_parent, context);
+    if (has_rival && thread != 0) mount_.directory_locks.begin_pause(thread, old_parent);
+    return has_rival;
 }
 
 // A thread can seem asleep between its two lookups, so the attempt is remembered for longer than its pause lasts.
 void KernelMoves::limit_attempt(const Call& call, uint64_t directory, Context& context) {
-    const AttemptKey key(call.thread, directory);
-    const auto is_current = [this, key, number = call.number] {
-        const auto found = attempts_.find(key);
-        return found == attempts_.end() || found->second.call == number;
+    const Next moved = [this, call, directory](Context& turn) {
+        if (!has_later_attempt(call)) mount_.directory_locks.end_pause(call.thread, turn);
+        forget_attempt_later(call, directory, turn);
     };
-    const Next end_pause = [this, key, is_current](Context& turn) {
-        if (is_current()) mount_.directory_locks.end_pause(key.first, turn);
-    };
-    const Next forget = [this, key, is_current](Context& turn) {
-        const auto attempt = attempts_.find(key);
-        if (attempt == attempts_.end() || !is_current()) return;
-        if (attempt->second.is_repeated) mount_.kernel.forget_former_name(key.second);
+    await_move({.call = call, .left_us = kRivalsPauseMaxUs}, moved, context);
+}
+
+void KernelMoves::forget_attempt_later(const Call& call, uint64_t directory, Context& context) {
+    const Next forget = [this, call, directory](Context& turn) {
+        const auto attempt = attempts_.find({call.thread, directory});
+        if (attempt == attempts_.end() || attempt->second.call != call.number) return;
+        const auto is_query = [](const Call& later) { return later.kind == pb::KernelCall::kQuestion; };
+        const bool may_repeat = !attempt->second.is_repeated && mount_.calls.has_later_call(call, is_query);
+        if (may_repeat && can_wait(call, turn)) return forget_attempt_later(call, directory, turn);
+        if (attempt->second.is_repeated) mount_.kernel.forget_former_name(directory);
         attempts_.erase(attempt);
-        mount_.directory_locks.end_pause(key.first, turn);
     };
-    await_move(call, kRivalsPauseMaxUs, end_pause, context);
     mount_.requests.after(kAttemptUs, forget, context);
+}
+
+bool KernelMoves::has_later_attempt(const Call& call) const {
+    return std::any_of(attempts_.lower_bound({call.thread, 0}), attempts_.upper_bound({call.thread, UINT64_MAX}),
+                       [&call](const auto& attempt) { return attempt.second.call > call.number; });
 }
 
 // A repeated path makes only queries, and none about the directory itself.
@@ -101,36 +124,44 @@ void KernelMoves::note_call(const pb::KernelCall& request, Context& context) {
     if (has_arrived || !request.has_question()) mount_.directory_locks.end_pause(thread, context);
 }
 
-void KernelMoves::await_rivals(const Repetition& held, uint64_t progress_us, Context& context) {
+void KernelMoves::await_rivals(Repetition held, Context& context) {
     DirectoryLocks& locks = mount_.directory_locks;
+    const uint32_t thread = held.call.thread;
     const uint64_t now_us = context.now_us();
-    const bool has_rival = locks.has_rival(held.call.thread, held.old_parent, context);
-    if (!has_rival || locks.has_rival_in_call(held.call.thread, held.old_parent, context)) progress_us = now_us;
+    const bool has_rival = pause_rivals(thread, held.old_parent, context);
+    if (!has_rival || locks.has_rival_in_call(thread, held.old_parent, context)) held.served_us = now_us;
+    if (locks.has_delayed_rival(thread, held.old_parent, context)) held.delayed_us = held.served_us = now_us;
     const bool is_ready = mount_.kernel.completed() >= held.drop && !has_rival;
-    if (is_ready || now_us >= std::min(progress_us + kRivalsWaitMaxUs, held.call.since_us + kRepetitionWaitMaxUs)) {
+    const uint64_t until_us = std::min(held.served_us + kRivalsWaitMaxUs, held.delayed_us + kRepetitionWaitMaxUs);
+    if (is_ready || now_us >= until_us || !can_wait(held.call, context)) {
         mount_.names.serve_again(held.call, held.name, context);
         return limit_attempt(held.call, held.directory, context);
     }
-    locks.probe_rivals(held.call.thread, held.old_parent, context);
+    locks.probe_rivals(thread, held.old_parent, context);
     mount_.requests.after(
-        kRivalsPollUs, [this, held, progress_us](Context& turn) { await_rivals(held, progress_us, turn); }, context);
+        kRivalsPollUs, [this, held](Context& turn) { await_rivals(held, turn); }, context);
 }
 
-// The thread moves the entry when it stores the reply, so the move is over once it sleeps or has ended.
-void KernelMoves::await_move(const Call& call, uint64_t limit_us, const Next& end, Context& context) {
-    const Then probed = [this, call, limit_us, end](const Message& reply, Context& turn) {
+// The thread moves the entry when it stores the reply, so the move is over once it sleeps or has ended after that.
+void KernelMoves::await_move(const Mover& mover, const Next& end, Context& context) {
+    const Then probed = [this, mover, end](const Message& reply, Context& turn) {
         const auto& threads = reply->kernel_reply().threads();
-        const bool is_over = !threads.empty() && threads[0].activity() == pb::ThreadState::IDLE;
-        if (is_over || limit_us <= kMoverProbeUs) return end(turn);
-        await_move(call, limit_us - kMoverProbeUs, end, turn);
+        if (!threads.empty() && threads[0].activity() == pb::ThreadState::IDLE) return end(turn);
+        Mover next = mover;
+        if (!threads.empty()) next.cpu.note(threads[0]);
+        if (!next.cpu.is_waiting() || !can_wait(next.call, turn)) next.left_us -= std::min(next.left_us, kMoverProbeUs);
+        if (next.left_us == 0) return end(turn);
+        await_move(next, end, turn);
     };
-    const Next probe = [this, thread = call.thread, probed](Context& turn) {
+    const Next probe = [this, mover, end, probed](Context& turn) {
+        // A lookup that is served again may have to ask the cluster, and its thread sleeps until then.
+        if (!mount_.calls.has_ended(mover.call) && can_wait(mover.call, turn)) return await_move(mover, end, turn);
         pb::ForgetCached request;
-        request.add_probed_threads(thread);
+        request.add_probed_threads(mover.call.thread);
         mount_.requests.ask_kernel(std::move(request), probed, turn, kNoTimeoutUs);
     };
     // A thread in another PID namespace cannot be probed, so it gets the whole time.
-    if (call.thread == 0) return mount_.requests.after(limit_us, end, context);
+    if (mover.call.thread == 0) return mount_.requests.after(mover.left_us, end, context);
     mount_.requests.after(kMoverProbeUs, probe, context);
 }
 

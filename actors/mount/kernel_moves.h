@@ -11,6 +11,9 @@
 //    and succeed. So until the move is over, each thread's first lookup of the new name gets ESTALE. The kernel then
 //    looks up the name that the path really has.
 //
+// The waits of both rules are short. The time that a thread spends waiting for the cluster or for a CPU does not count
+// towards them, up to five seconds.
+//
 // The drop and ESTALE detach the mounts below the directory, so they apply only to lookups that meet a move.
 #pragma once
 
@@ -19,6 +22,7 @@
 #include <set>
 #include <utility>
 
+#include "actors/mount/cpu_wait.h"
 #include "actors/mount/mount_part.h"
 
 namespace sandstore {
@@ -55,15 +59,27 @@ class KernelMoves : public MountPart {
         EntryName name;
         uint64_t directory = 0;
         uint64_t old_parent = 0;
-        uint64_t drop = 0;  // The number of the old entry's invalidation.
+        uint64_t drop = 0;        // The number of the old entry's invalidation.
+        uint64_t delayed_us = 0;  // When a rival was last waiting for the cluster or a CPU.
+        uint64_t served_us = 0;   // When a rival was last in a call, or there was none.
+    };
+    // The thread that moves an entry, while it is watched.
+    struct Mover {
+        Call call;
+        uint64_t left_us = 0;  // Of its time limit.
+        CpuWait cpu{};
     };
 
     bool holds_attempt(const Call& call, const EntryName& name, uint64_t directory, const EntryName& former,
                        Context& context);
+    bool pause_rivals(uint32_t thread, uint64_t old_parent, const Context& context);  // Returns false if there is none.
     void limit_attempt(const Call& call, uint64_t directory, Context& context);
-    void await_rivals(const Repetition& held, uint64_t progress_us, Context& context);
-    // Runs `end` when the call's move is over, or after `limit_us`.
-    void await_move(const Call& call, uint64_t limit_us, const Next& end, Context& context);
+    void forget_attempt_later(const Call& call, uint64_t directory, Context& context);
+    bool has_later_attempt(
+        const Call& call) const;  // Of its thread, for any directory. The pause is then for that one.
+    void await_rivals(Repetition held, Context& context);
+    // Runs `end` when the move is over, or its time is up.
+    void await_move(const Mover& mover, const Next& end, Context& context);
 
     std::map<EntryName, Move> moves_;  // By the new name.
     std::map<AttemptKey, Attempt> attempts_;

@@ -238,8 +238,47 @@ class Races(TwoMounts):
                 done.set()
             changer.result()
 
-    def test_a_directory_is_found_after_it_has_left_a_busy_one(self):
+    def find_directories_that_left_a_busy_one(self):
         self.find_moved_directories(lambda top, number: os.mknod(f"{top}/old/{number}"))
+
+    def keep_running(self, disturb):
+        process = FORK.Process(target=disturb)
+        process.start()
+        self.addCleanup(process.join)
+        self.addCleanup(process.kill)
+
+    def test_a_directory_is_found_after_it_has_left_a_busy_one(self):
+        self.find_directories_that_left_a_busy_one()
+
+    def test_a_moved_directory_is_found_while_the_node_stalls(self):
+        node = self.nodes.nodes[0].child.pid
+
+        def keep_stopping():
+            while True:
+                os.kill(node, signal.SIGSTOP)
+                time.sleep(0.6 if random.random() < 0.01 else 0.001)
+                os.kill(node, signal.SIGCONT)
+                time.sleep(random.random() / 1000)
+
+        self.addCleanup(os.kill, node, signal.SIGCONT)
+        self.keep_running(keep_stopping)
+        self.find_directories_that_left_a_busy_one()
+
+    @long_running
+    def test_a_moved_directory_is_found_while_the_programs_wait_for_a_cpu(self):
+        def keep_preempting():
+            os.sched_setscheduler(0, os.SCHED_FIFO, os.sched_param(1))
+            while True:
+                time.sleep(random.random() * 0.02)
+                end = time.monotonic() + 0.15
+                while time.monotonic() < end:
+                    pass
+
+        cpus = os.sched_getaffinity(0)
+        self.addCleanup(os.sched_setaffinity, 0, cpus)
+        os.sched_setaffinity(0, {min(cpus)})
+        self.keep_running(keep_preempting)
+        self.find_directories_that_left_a_busy_one()
 
     def test_a_moved_directory_is_found_beside_renames_between_others(self):
         put(self.here, b"")
