@@ -11,10 +11,10 @@ class CostOfEventsTest(harness.ClusterTest):
         return ChunkEvents(self.cluster(size=4, **{"repair-interval": "10m", **flags}), 4 * harness.PATIENCE_S)
 
     def test_a_restart_and_an_election_cost_the_same_with_ten_times_the_chunks(self):
-        events, rows = self.events(), {}
+        # An automatic snapshot reads all rows, and could fall into an event.
+        events, rows = self.events(**{"snapshot-log-size": 0}), {}
         for chunks in CHUNKS, 10 * CHUNKS:
             events.grow_to(chunks)
-            # The checkpoint of the new chunks would otherwise follow a few seconds later, in the middle of an event.
             for node in events.cluster.nodes:
                 self.assertEqual(events.cluster.sandstore("cluster", "snapshot", node.node_id).returncode, 0)
             for event in events.restart, events.election:
