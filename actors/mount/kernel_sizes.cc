@@ -58,6 +58,12 @@ void KernelSizes::note_attributes(const pb::Attributes& attributes) {
     }
 }
 
+void KernelSizes::note_reply(const Call& call, const pb::Attributes& attributes) {
+    note_attributes(attributes);
+    const auto found = bounds_.find(attributes.inode());
+    if (found != bounds_.end() && call.kind != pb::KernelCall::kQuestion) found->second.changer = call.thread;
+}
+
 void KernelSizes::note_ignored_attributes(const Call& call, const pb::Attributes& attributes) {
     if (mount_.files.find_file(attributes.inode()) != nullptr) return;
     if (!call.is_own || planted("probe-outdates-itself")) return note_attributes(attributes);
@@ -74,7 +80,8 @@ void KernelSizes::forget(uint64_t inode) {
 void KernelSizes::note_write(uint64_t inode, uint64_t end, uint64_t append_offset) {
     Bounds& bounds = bounds_[inode];
     const auto found = resizes_.find(inode);
-    // The kernel's inode lock orders a write after the whole of a truncation.
+    // The kernel's inode lock orders a write after the whole of a truncation or another change.
+    bounds.changer.reset();
     if (std::exchange(bounds.is_truncated, false) && found == resizes_.end()) bounds.low = bounds.high = bounds.latest;
     bounds.seen = append_offset != 0 ? append_offset : bounds.low;
     if (planted("unfinished-write-counted")) bounds.seen = std::max(bounds.seen, end);
@@ -213,7 +220,7 @@ void KernelSizes::release_early(uint64_t inode, Resize& resize, const std::funct
                                 Context& context) {
     for (HeldReply& reply : std::exchange(resize.replies, {})) {
         if (is_due(reply.call)) {
-            reply.release(bounds_[inode].high, context);
+            reply.release(bounds_[inode].likely(), context);
         } else {
             resize.replies.push_back(std::move(reply));
         }
@@ -253,11 +260,13 @@ void KernelSizes::release_replies(uint64_t inode, Resize& resize, uint64_t next_
     const Bounds& bounds = bounds_[inode];
     for (HeldReply& reply : std::exchange(resize.replies, {})) {
         const bool gives_up = next_call == UINT64_MAX;
-        if (!gives_up && (reply.as_of_call >= next_call || !has_size_for(reply, inode, resize))) {
+        const bool guesses = planted("change-guesses-size");
+        const bool needs_probe = reply.call.kind == pb::KernelCall::kChange && resize.needs_probe && !guesses;
+        if (!gives_up && (reply.as_of_call >= next_call || needs_probe || !has_size_for(reply, inode, resize))) {
             resize.replies.push_back(std::move(reply));
         } else {
             const bool is_same = reply.size == bounds.low && reply.size == bounds.high;
-            reply.release(is_same ? std::nullopt : std::optional(bounds.high), context);
+            reply.release(is_same ? std::nullopt : std::optional(guesses ? bounds.high : bounds.likely()), context);
         }
     }
 }
@@ -346,7 +355,25 @@ void KernelSizes::send_step(pb::InodeStep::Kind kind, uint64_t inode, Then then,
                                kind == pb::InodeStep::PROBE ? kSizeStepTimeoutUs : kNoTimeoutUs);
 }
 
+// Rule 13.
+bool KernelSizes::waits_for_changer(uint64_t inode, Resize& resize, Context& context) {
+    const std::optional<uint32_t> thread = std::exchange(bounds_[inode].changer, std::nullopt);
+    if (!thread || planted("late-change-restores-size")) return false;
+    pb::ForgetCached request;
+    request.mutable_step()->set_kind(pb::InodeStep::AWAIT_READERS);
+    request.mutable_step()->set_inode(inode);
+    request.mutable_step()->add_threads(*thread);
+    const auto awaited = [this, inode](const Message&, Context& turn) {
+        resizes_.at(inode).is_probing = false;
+        advance(inode, turn);
+    };
+    resize.is_probing = true;
+    mount_.requests.ask_kernel(std::move(request), awaited, context, kNoTimeoutUs);
+    return true;
+}
+
 void KernelSizes::probe(uint64_t inode, Resize& resize, Context& context) {
+    if (waits_for_changer(inode, resize, context)) return;
     resize.is_probing = true;
     resize.probe_write_end = bounds_[inode].unanswered_end;
     const auto probed = [this, inode, version = resize.version](const Message& reply, Context& turn) {
@@ -488,6 +515,7 @@ void KernelSizes::continue_attempt(uint64_t inode, Resize& resize, Context& cont
         if (!resize.reads.empty() && !resize.is_pausing) pause(inode, resize, ++attempt.polls, context);
         return;
     }
+    if (waits_for_changer(inode, resize, context)) return;
     attempt.phase = Attempt::Phase::kRefreshing;
     attempt.polls = 0;
     const auto refreshed = [this, inode, id = attempt.id](const Message&, Context& turn) {

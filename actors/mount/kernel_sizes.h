@@ -56,6 +56,12 @@
 //    found a new size, or has filled the orphan before that watch began, or may have foiled the eviction. Any other
 //    overread is usually at the end of the file and takes no page. The wait for it depends on the machine's load.
 //
+// The reply to a change, such as link(2) or chmod(2), has a size too. The kernel never ignores it, however late the
+// thread stores it. So:
+//
+// 13. Such a reply is held until a probe has shown the kernel's size, and then repeats that size. A later probe or
+//    refresh waits until the reply's thread has slept or run.
+//
 // All other held calls end at the mount's timeout, and a change of size ends when no call waits for it. A read whose
 // size cannot be set fails with ESTALE.
 #pragma once
@@ -79,6 +85,7 @@ class KernelSizes : public MountPart {
 
     // --- What the kernel is told, apart from this class.
     void note_attributes(const pb::Attributes& attributes);
+    void note_reply(const Call& call, const pb::Attributes& attributes);  // Includes that.
     // The kernel was told to ignore these attributes. It uses them after all if it has just evicted the inode.
     void note_ignored_attributes(const Call& call, const pb::Attributes& attributes);
     // Or another change by this mount that can extend the file. An append has the kernel's offset in `append_offset`,
@@ -198,6 +205,7 @@ class KernelSizes : public MountPart {
     struct Bounds {
         void include(uint64_t size);
         bool has_reached(uint64_t size) const { return size <= low && size <= seen; }
+        uint64_t likely() const { return std::min(std::max(latest, low), high); }
 
         uint64_t low = 0;
         uint64_t high = 0;
@@ -207,6 +215,7 @@ class KernelSizes : public MountPart {
         uint64_t unanswered_end = 0;           // Of a write in answer_append() or answer_write().
         uint64_t first_call = 0;               // The sizes that earlier calls have found may be outdated.
         std::optional<uint64_t> unseen;        // The result of this mount's last change, until a probe has shown it.
+        std::optional<uint32_t> changer;       // The thread that may not have stored the last reply of rule 13.
         uint32_t truncations = 0;              // In flight.
         bool is_truncated = false;             // No other size has followed that of a truncation.
         Padding padding;
@@ -300,6 +309,7 @@ class KernelSizes : public MountPart {
     void limit_locked_refresh(uint64_t inode, uint64_t attempt, Context& context);
     void send_step(pb::InodeStep::Kind kind, uint64_t inode, Then then, Context& context);
     void probe(uint64_t inode, Resize& resize, Context& context);
+    bool waits_for_changer(uint64_t inode, Resize& resize, Context& context);
     void on_probed(uint64_t inode, Resize& resize, uint64_t size, Context& context);
     void on_unreachable(uint64_t inode, Resize& resize, Context& context);
     void fetch_target(uint64_t inode, Resize& resize, Context& context);

@@ -400,7 +400,7 @@ bool MountAttributes::foretell(const Call& call, uint64_t inode, const EntryName
         mount_.lookups.answer_attributes(call, attributes, name, context);
     } else {
         mount_.kernel.add_attributes(reply.attributes(), !mount_.kernel.has_stale_attributes(inode));
-        mount_.sizes.note_attributes(reply.attributes());
+        mount_.sizes.note_reply(call, reply.attributes());
         mount_.calls.answer(call, std::move(reply), context);
     }
     return true;

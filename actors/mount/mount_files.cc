@@ -246,6 +246,9 @@ void MountFiles::open_existing(const Call& call, const pb::OpenFile& request, Co
             return create(asked, request, turn);
         }
         if (status.code() != pb::STATUS_OK) return mount_.calls.answer(asked, status, turn);
+        // The reply would change the size under the file's readers, which a lookup does safely.
+        if (!request.truncate() && mount_.sizes.must_hold(attributes))
+            return mount_.calls.answer(asked, make_status(pb::STATUS_ESTALE), turn);
         // For another user's file the kernel has further rules, such as fs.protected_regular.
         const std::optional<bool> allowed = mode_allows(asked, request, attributes);
         if (allowed != true || asked.uid != attributes.uid()) {

@@ -227,7 +227,7 @@ void MountLookups::give_attributes(const Call& call, const pb::Attributes& attri
     } else {
         mount_.kernel.add_attributes(given, is_current);
     }
-    mount_.sizes.note_attributes(given);
+    mount_.sizes.note_reply(call, given);
 }
 
 void MountLookups::answer_attributes(const Call& call, const pb::Attributes& attributes, const EntryName* name,

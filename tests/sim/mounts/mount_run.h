@@ -54,6 +54,7 @@ class MountRun {
     void appended_under_slow_reader();
     void extended_under_slow_reader();
     void grown_under_slow_reader();
+    void shortened_beside_change();
     void appended_beside_hidden_reader();
     void busy_reader();  // It needs run_without_faults().
     void growing_under_visitors();

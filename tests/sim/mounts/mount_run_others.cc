@@ -60,6 +60,29 @@ void MountRun::resized_under_readers() {
     two_->close(reader);
 }
 
+// The mount's own append leaves it unsure of the kernel's size. The reply to a chmod(2) then has to carry one.
+void MountRun::shortened_beside_change() {
+    SimRuntime& runtime = cluster_.runtime();
+    const std::string path = new_name();
+    put(*one_, path, "first");
+    const File log = must_open(*two_, path, SimKernel::kWrite | SimKernel::kAppend);
+    require_ok(two_->write(log, 0, random_text() + "more"), "append");
+    require_ok(two_->close(log), "close");
+    const bool is_read_before = random_.below(2) == 0;
+    if (!is_read_before) put(*one_, path, files_[path] = "new");
+    const File reader = must_open(*two_, path, 0);
+    if (is_read_before) two_->read(reader);
+    two_->start_readers(reader, static_cast<int>(1 + random_.below(4)));
+    runtime.run_for(random_.below(1000));
+    two_->begin_slow_change(reader.inode, random_.below(random_.below(2) == 0 ? 100 : kSecond));
+    if (is_read_before) put(*one_, path, files_[path] = "new");
+    two_->end_slow_change();
+    runtime.run_for(random_.below(30'000));
+    two_->stop_readers();
+    expect_at_open(*two_, path);
+    two_->close(reader);
+}
+
 // The reader has the padded last page when `grow` gets the file's path and a descriptor with these flags.
 void MountRun::grow_under_slow_reader(unsigned flags,
                                       const std::function<void(const std::string&, const File&)>& grow) {

@@ -36,6 +36,13 @@ TEST(SimMounts, overlapping_readers_see_no_padding) {
     }
 }
 
+TEST(SimMounts, the_reply_to_a_change_restores_no_old_size) {
+    const uint64_t first = number_from_environment("SANDSTORE_MOUNT_FIRST_SEED", 1);
+    for (uint64_t seed = first; seed < first + number_from_environment("SANDSTORE_MOUNT_SEEDS", 20) / 2; ++seed) {
+        EXPECT_EQ(MountRun(seed).run(kScenariosPerSeed, &MountRun::shortened_beside_change), "") << "seed " << seed;
+    }
+}
+
 TEST(SimMounts, a_slow_reader_sees_no_padding_unless_a_bug_is_injected) {
     const uint64_t first = number_from_environment("SANDSTORE_MOUNT_FIRST_SEED", 1);
     for (const auto scenario : {&MountRun::appended_under_slow_reader, &MountRun::extended_under_slow_reader,
@@ -260,6 +267,8 @@ constexpr InjectedBug kInjectedBugs[] = {
     {"short-read-not-held", &MountRun::resized_under_readers, "zeros that nobody wrote"},
     {"size-grows-over-padding", &MountRun::resized_under_readers, "zeros that nobody wrote"},
     {"size-grows-over-new-padding", &MountRun::resized_under_readers, "zeros that nobody wrote"},
+    {"change-guesses-size", &MountRun::shortened_beside_change, "zeros that nobody wrote"},
+    {"late-change-restores-size", &MountRun::shortened_beside_change, "zeros that nobody wrote"},
     {"probe-outdates-itself", &MountRun::growing_under_visitors, "a reader failed with STATUS_DEADLINE_EXCEEDED"},
     {"held-lookup-blocks-probe", &MountRun::growing_under_visitors, "a reader failed with STATUS_DEADLINE_EXCEEDED"},
     {"write-supersedes-found-size", &MountRun::growing_beside_writer, "a reader got an old size"},

@@ -82,6 +82,9 @@ class SimKernel final : public Port {
     uint64_t lookups() const { return lookups_; }  // How many the paths of system calls have caused.
     SlowStat begin_slow_stat(uint64_t inode);
     void end_slow_stat(const SlowStat& stat);
+    // A chmod(2) whose thread stores the reply after `delay_us`. Only one may be in progress.
+    void begin_slow_change(uint64_t inode, uint64_t delay_us);
+    void end_slow_change();  // Waits for it.
     // A read(2) at the end of the file asks for the attributes. `done` gets the kernel's size after that, or 0.
     void begin_read_at_end(const File& file, std::function<void(uint64_t size)> done);
     // Opens the file once more without a lookup, and closes it. `done` gets the kernel's size in between.
@@ -248,6 +251,7 @@ class SimKernel final : public Port {
     uint64_t visited_size_min_ = 0;
     int readers_ = 0;
     SlowRead slow_read_;
+    enum class SlowChange : uint8_t { kNone, kAsking, kStoring } slow_change_ = SlowChange::kNone;
     std::string readers_fault_;
 };
 

@@ -48,6 +48,28 @@ void SimKernel::end_slow_stat(const SlowStat& stat) {
     storing_.erase(storing_.find(stat.thread));
 }
 
+void SimKernel::begin_slow_change(uint64_t inode, uint64_t delay_us) {
+    pb::KernelCall request;
+    request.mutable_change()->mutable_set_attributes()->mutable_at()->set_inode(inode);
+    request.mutable_change()->mutable_set_attributes()->set_mode(0644);
+    slow_change_ = SlowChange::kAsking;
+    // A mount that cannot see the thread waits only for a fixed time.
+    if (!shows_threads_) delay_us %= kHiddenThreadWaitUs / 2;
+    begin(std::move(request), {}, [this, delay_us](const Message& reply) {
+        slow_change_ = SlowChange::kStoring;
+        const auto store = [this, given = reply->kernel_reply()] {
+            slow_change_ = SlowChange::kNone;
+            adopt(given, UINT64_MAX, nullptr);
+        };
+        cluster_.runtime().schedule(delay_us, store, id_);
+    });
+}
+
+void SimKernel::end_slow_change() {
+    if (!cluster_.runtime().run_until([this] { return slow_change_ == SlowChange::kNone; }, 10 * kTimeoutUs))
+        throw MountViolation("a slow change has not ended");
+}
+
 void SimKernel::begin_read_at_end(const File& file, std::function<void(uint64_t size)> done) {
     begin_getattr(file.inode, false, [this, inode = file.inode, done = std::move(done)](const Message& reply) {
         done(reply->kernel_reply().status().code() == pb::STATUS_OK ? inodes_.at(inode).attributes.size() : 0);
@@ -73,7 +95,7 @@ void SimKernel::await_slow_read(std::function<void()> done) {
         ++hidden_waits;
         return cluster_.runtime().schedule(kHiddenThreadWaitUs, std::move(done), id_);
     }
-    if (!slow_read_.was_cached || slow_read_.copied) return done();
+    if ((!slow_read_.was_cached || slow_read_.copied) && slow_change_ != SlowChange::kStoring) return done();
     cluster_.runtime().schedule(
         5000, [this, done = std::move(done)] { await_slow_read(done); }, id_);
 }

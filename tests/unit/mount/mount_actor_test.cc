@@ -622,6 +622,34 @@ TEST_F(MountReadTest, a_read_that_a_truncation_cuts_short_waits_until_the_kernel
     EXPECT_EQ(code(cut), pb::STATUS_OK);
 }
 
+TEST_F(MountReadTest, a_create_that_meets_a_file_with_readers_does_not_change_its_size) {
+    pb::KernelCall lookup;
+    lookup.mutable_question()->mutable_stat()->mutable_at()->set_inode(1);
+    lookup.mutable_question()->mutable_stat()->mutable_at()->set_path("old");
+    const uint64_t found = call(lookup);
+    answer_stat(attributes(5, 100));
+    EXPECT_EQ(code(found), pb::STATUS_OK);
+    pb::KernelCall request;
+    request.mutable_open()->set_inode(5);
+    request.mutable_open()->set_read(true);
+    const uint64_t opened = call(request);
+    answer_stat(attributes(5, 100));
+    EXPECT_EQ(code(opened), pb::STATUS_OK);
+    request.mutable_open()->mutable_create()->mutable_at()->set_inode(1);
+    request.mutable_open()->mutable_create()->mutable_at()->set_path("new");
+    const auto create_beside = [&](pb::Attributes existing) {
+        existing.set_mode(0644);
+        const uint64_t created = call(request);
+        pb::MutationResult refused;
+        refused.mutable_status()->set_code(pb::STATUS_EEXIST);
+        kit_.answer(kit_.take(Body::kMutation), message_of(std::move(refused)));
+        answer_stat(existing);
+        return code(created);
+    };
+    EXPECT_EQ(create_beside(attributes(5, 200)), pb::STATUS_ESTALE);
+    EXPECT_EQ(create_beside(attributes(5, 100)), pb::STATUS_OK);
+}
+
 TEST_F(MountReadTest, a_file_that_was_read_to_its_end_earns_read_ahead_for_the_next_one_only) {
     constexpr uint64_t kFileBytes = 4 * ReadAhead::kBlockBytes;
     constexpr uint64_t kReadBytes = 128 << 10;
