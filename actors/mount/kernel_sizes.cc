@@ -115,6 +115,10 @@ void KernelSizes::note_write(uint64_t inode, uint64_t end, uint64_t append_offse
     }
 }
 
+void KernelSizes::note_writer(uint64_t inode, const Call& call) {
+    bounds_[inode].writer = call.thread;
+}
+
 void KernelSizes::begin_truncation(uint64_t inode) {
     ++bounds_[inode].truncations;
     if (File* file = mount_.files.find_file(inode)) file->may_cache_end = true;
@@ -239,13 +243,27 @@ void KernelSizes::answer_short_read(uint64_t inode, const File::Read& read, Payl
 void KernelSizes::send_safe_reads(uint64_t inode, Resize& resize, Context& context) {
     for (HeldRead& held : std::exchange(resize.reads, {})) {
         if (mount_.calls.has_ended(held.read.call)) continue;
-        if (held.end() < safe_end(inode, resize)) {
+        if (held.end() < safe_end(inode, resize) || doubts_probe(inode, resize, held.end())) {
             resize.reads.push_back(std::move(held));
             continue;
         }
         if (resize.attempt) resize.attempt->padded_from = std::min(resize.attempt->padded_from, held.end());
         send_short_read(inode, held.read, std::move(held.bytes), context);
     }
+}
+
+// Rule 14.
+bool KernelSizes::doubts_probe(uint64_t inode, Resize& resize, uint64_t read_end) {
+    Bounds& bounds = bounds_[inode];
+    const uint64_t write_end = bounds.unseen.value_or(0);
+    if (!bounds.writer || write_end <= read_end || planted("late-write-raises-size")) return false;
+    // A later change has had the inode lock, so its thread is the one that may be late.
+    if (!bounds.changer) bounds.changer = bounds.writer;
+    bounds.writer.reset();
+    bounds.include(write_end);
+    resize.needs_probe = true;
+    ++resize.version;
+    return true;
 }
 
 // The file has this size, so the reads that end before it are out of date.

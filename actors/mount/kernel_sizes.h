@@ -61,6 +61,8 @@
 //
 // 13. Such a reply is held until a probe has shown the kernel's size, and then repeats that size. A later probe or
 //    refresh waits until the reply's thread has slept or run.
+// 14. A write likewise raises the size when its thread runs again, even if another client has truncated the file since.
+//    So a short reply that ends before a write whose size no probe has shown waits for that thread and another probe.
 //
 // All other held calls end at the mount's timeout, and a change of size ends when no call waits for it. A read whose
 // size cannot be set fails with ESTALE.
@@ -92,6 +94,7 @@ class KernelSizes : public MountPart {
     // and does not extend a shorter file that far.
     void note_write(uint64_t inode, uint64_t end, uint64_t append_offset = 0);
     void note_written_bytes(uint64_t inode, uint64_t offset, std::string_view bytes, bool appends);  // Includes that.
+    void note_writer(uint64_t inode, const Call& call);  // After note_write(), for rule 14.
     // The kernel asks for security.capability before each write, when it has chosen the offset.
     void note_coming_write(uint64_t inode);
     void note_call(const Call& call);         // It may show that its thread has moved on (rule 8).
@@ -216,6 +219,7 @@ class KernelSizes : public MountPart {
         uint64_t first_call = 0;               // The sizes that earlier calls have found may be outdated.
         std::optional<uint64_t> unseen;        // The result of this mount's last change, until a probe has shown it.
         std::optional<uint32_t> changer;       // The thread that may not have stored the last reply of rule 13.
+        std::optional<uint32_t> writer;        // That of the last write, until it has been awaited (rule 14).
         uint32_t truncations = 0;              // In flight.
         bool is_truncated = false;             // No other size has followed that of a truncation.
         Padding padding;
@@ -298,6 +302,7 @@ class KernelSizes : public MountPart {
 
     void advance(uint64_t inode, Context& context);
     void send_safe_reads(uint64_t inode, Resize& resize, Context& context);
+    bool doubts_probe(uint64_t inode, Resize& resize, uint64_t read_end);
     void read_again(uint64_t inode, Resize& resize, uint64_t size, Context& context);
     void release_replies(uint64_t inode, Resize& resize, uint64_t next_call, Context& context);
     bool has_size_for(const HeldReply& reply, uint64_t inode, const Resize& resize) const;

@@ -40,6 +40,7 @@ uint64_t KernelSizes::highest_size(uint64_t inode) const {
 void KernelSizes::answer_append(const Call& call, uint64_t handle, uint64_t offset, uint64_t end, Context& context) {
     const uint64_t inode = mount_.files.handle_at(handle).inode;
     const File& file = mount_.files.at(inode);
+    note_writer(inode, call);
     if (!file.has_reader || planted("misplaced-append-cached")) return mount_.calls.answer(call, pb::Status(), context);
     const Append append{.inode = inode, .handle = handle, .offset = offset, .end = end};
     const Next answer = hold_write(call, inode, end);
@@ -104,6 +105,7 @@ void KernelSizes::drop_appended_pages(const Append& append, const Next& answer, 
 
 void KernelSizes::answer_write(const Call& call, uint64_t handle, uint64_t end, Context& context) {
     const uint64_t inode = mount_.files.handle_at(handle).inode;
+    note_writer(inode, call);
     if (!mount_.files.at(inode).has_reader) return mount_.calls.answer(call, pb::Status(), context);
     const Next answer = hold_write(call, inode, end);
     const Next extend = [this, inode, handle, answer](Context& turn) {

@@ -223,6 +223,8 @@ void MountAttributes::send_change(const Call& call, pb::Mutation mutation, Then 
             }
         }
         note_kernel_size(mutation, reply, turn);
+        if (mutation.has_change_range() || mutation.has_clone_range())
+            mount_.sizes.note_writer(inode_changed_by(mutation), sent);
         on_changed(sent, mutation, reply, turn);
         then(std::move(reply), turn);
     };

@@ -55,6 +55,7 @@ class MountRun {
     void extended_under_slow_reader();
     void grown_under_slow_reader();
     void shortened_beside_change();
+    void shortened_beside_slow_writer();
     void appended_beside_hidden_reader();
     void busy_reader();  // It needs run_without_faults().
     void growing_under_visitors();

@@ -68,19 +68,46 @@ void MountRun::shortened_beside_change() {
     const File log = must_open(*two_, path, SimKernel::kWrite | SimKernel::kAppend);
     require_ok(two_->write(log, 0, random_text() + "more"), "append");
     require_ok(two_->close(log), "close");
-    const bool is_read_before = random_.below(2) == 0;
-    if (!is_read_before) put(*one_, path, files_[path] = "new");
+    const bool is_shortened_first = random_.below(2) == 0;
+    if (is_shortened_first) put(*one_, path, files_[path] = "new");
     const File reader = must_open(*two_, path, 0);
-    if (is_read_before) two_->read(reader);
+    two_->read(reader);
     two_->start_readers(reader, static_cast<int>(1 + random_.below(4)));
     runtime.run_for(random_.below(1000));
     two_->begin_slow_change(reader.inode, random_.below(random_.below(2) == 0 ? 100 : kSecond));
-    if (is_read_before) put(*one_, path, files_[path] = "new");
+    two_->begin_read_at_end(reader, [](uint64_t) {});
+    if (!is_shortened_first) put(*one_, path, files_[path] = "new");
     two_->end_slow_change();
     runtime.run_for(random_.below(30'000));
     two_->stop_readers();
     expect_at_open(*two_, path);
     two_->close(reader);
+}
+
+// Another client truncates the file before the thread of a write has raised the kernel's size.
+void MountRun::shortened_beside_slow_writer() {
+    const std::string path = new_name();
+    put(*one_, path, "first");
+    const File reader = must_open(*two_, path, 0);
+    const File log = must_open(*two_, path, SimKernel::kWrite | (random_.below(2) == 0 ? SimKernel::kAppend : 0U));
+    two_->read(reader);
+    two_->start_readers(reader, static_cast<int>(1 + random_.below(4)));
+    pb::Mutation cut;
+    cut.mutable_set_attributes()->mutable_at()->set_path(path);
+    cut.mutable_set_attributes()->set_size(5);
+    const auto is_cut = std::make_shared<bool>(false);
+    cluster_.runtime().schedule(kSecond / 20, [this, cut, is_cut] {
+        cluster_.ask("client-3", message_of(cut), 10 * kSecond, [is_cut](const Message&) { *is_cut = true; });
+    });
+    two_->write_delay_us = kSecond / 8;  // A mount that cannot see the thread waits longer than this.
+    require_ok(two_->write(log, 5, "second"), "write");
+    two_->write_delay_us = 0;
+    require(cluster_.runtime().run_until([is_cut] { return *is_cut; }, 20 * kSecond), "a truncation never ended");
+    two_->stop_readers();
+    require_ok(two_->close(log), "close");
+    two_->close(reader);
+    files_[path] = stored(path);
+    expect_at_open(*two_, path);
 }
 
 // The reader has the padded last page when `grow` gets the file's path and a descriptor with these flags.

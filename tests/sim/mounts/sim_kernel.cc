@@ -527,10 +527,13 @@ pb::StatusCode SimKernel::write(const File& file, uint64_t offset, const std::st
     request.mutable_write()->set_offset(offset);
     request.mutable_write()->set_append((file.flags & kAppend) != 0);
     const pb::StatusCode code = await(begin(std::move(request), Payload(bytes)));
+    late_writer_ = thread_;
     if (write_delay_us != 0) cluster_.runtime().run_for(write_delay_us);
+    late_writer_.reset();
     inode.write_end.reset();
     if (code != pb::STATUS_OK) inode.pages.clear();
     if (code == pb::STATUS_OK) inode.attributes.set_size(std::max(inode.attributes.size(), offset + bytes.size()));
+    check_pages(file.inode);
     invalidate_attributes(file.inode);
     return code;
 }

@@ -205,7 +205,7 @@ class SimKernel final : public Port {
     using Evicted = std::function<void(pb::StatusCode code)>;
     void run_eviction(uint64_t inode, uint64_t page, const Evicted& done);
     void evict_page(uint64_t inode, uint64_t page, uint64_t deadline_us, const Evicted& done);
-    void await_slow_read(std::function<void()> done);
+    void await_threads(const pb::InodeStep& step, std::function<void()> done);
     uint64_t until(const pb::KernelReply& reply);
     void set_entry(const Name& name, uint64_t inode);
     void drop_entry(const Name& name);
@@ -251,6 +251,7 @@ class SimKernel final : public Port {
     uint64_t visited_size_min_ = 0;
     int readers_ = 0;
     SlowRead slow_read_;
+    std::optional<uint32_t> late_writer_;  // The thread that is in write_delay_us.
     enum class SlowChange : uint8_t { kNone, kAsking, kStoring } slow_change_ = SlowChange::kNone;
     std::string readers_fault_;
 };

@@ -77,7 +77,7 @@ void SimKernel::run_step(const Message& request) {
     };
     const auto run = [this, done, step = request->forget_cached().step()] {
         if (step.kind() == pb::InodeStep::DROP_PAGES) return run_drop(step, [done] { done({}); });
-        if (step.kind() == pb::InodeStep::AWAIT_READERS) return await_slow_read([done] { done({}); });
+        if (step.kind() == pb::InodeStep::AWAIT_READERS) return await_threads(step, [done] { done({}); });
         open_for_step(step, [this, done, kind = step.kind(), page = step.offset() / kPageBytes](uint64_t inode) {
             pb::KernelReply reply;
             if (inode == 0) {

@@ -90,14 +90,16 @@ void SimKernel::begin_reopen(const File& file, std::function<void(uint64_t size)
 }
 
 // A thread that has filled its page may be blocked, and the step does not wait for such threads.
-void SimKernel::await_slow_read(std::function<void()> done) {
+void SimKernel::await_threads(const pb::InodeStep& step, std::function<void()> done) {
     if (!shows_threads_) {
         ++hidden_waits;
         return cluster_.runtime().schedule(kHiddenThreadWaitUs, std::move(done), id_);
     }
-    if ((!slow_read_.was_cached || slow_read_.copied) && slow_change_ != SlowChange::kStoring) return done();
+    const bool has_reader = slow_read_.was_cached && !slow_read_.copied;
+    const bool has_writer = late_writer_ && std::ranges::count(step.threads(), *late_writer_) > 0;
+    if (!has_reader && !has_writer && slow_change_ != SlowChange::kStoring) return done();
     cluster_.runtime().schedule(
-        5000, [this, done = std::move(done)] { await_slow_read(done); }, id_);
+        5000, [this, step, done = std::move(done)] { await_threads(step, done); }, id_);
 }
 
 void SimKernel::begin_overread(const File& file) {
