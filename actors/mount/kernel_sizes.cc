@@ -252,11 +252,11 @@ void KernelSizes::send_safe_reads(uint64_t inode, Resize& resize, Context& conte
     }
 }
 
-// Rule 14.
-bool KernelSizes::doubts_probe(uint64_t inode, Resize& resize, uint64_t read_end) {
+// Rule 14. Returns true, and asks for another probe, if a write may yet raise the size above `end`.
+bool KernelSizes::doubts_probe(uint64_t inode, Resize& resize, uint64_t end) {
     Bounds& bounds = bounds_[inode];
     const uint64_t write_end = bounds.unseen.value_or(0);
-    if (!bounds.writer || write_end <= read_end || planted("late-write-raises-size")) return false;
+    if (!bounds.writer || write_end <= end || planted("late-write-raises-size")) return false;
     // A later change has had the inode lock, so its thread is the one that may be late.
     if (!bounds.changer) bounds.changer = bounds.writer;
     bounds.writer.reset();
@@ -421,6 +421,7 @@ void KernelSizes::on_probed(uint64_t inode, Resize& resize, uint64_t size, Conte
     const Attempt& attempt = *resize.attempt;
     const uint64_t offered = attempt.target.attributes.size();
     if (size == offered) {
+        if (doubts_probe(inode, resize, size)) return;  // A write in progress makes the kernel ignore the offer.
         bounds.unseen.reset();
         note_adopted(inode, resize, attempt.target.next_call);
         resize.attempt.reset();

@@ -302,7 +302,7 @@ class KernelSizes : public MountPart {
 
     void advance(uint64_t inode, Context& context);
     void send_safe_reads(uint64_t inode, Resize& resize, Context& context);
-    bool doubts_probe(uint64_t inode, Resize& resize, uint64_t read_end);
+    bool doubts_probe(uint64_t inode, Resize& resize, uint64_t end);
     void read_again(uint64_t inode, Resize& resize, uint64_t size, Context& context);
     void release_replies(uint64_t inode, Resize& resize, uint64_t next_call, Context& context);
     bool has_size_for(const HeldReply& reply, uint64_t inode, const Resize& resize) const;

@@ -48,6 +48,8 @@ TEST(SimMounts, a_slow_writer_uncovers_no_padding_after_a_truncation) {
     for (uint64_t seed = first; seed < first + number_from_environment("SANDSTORE_MOUNT_SEEDS", 20) / 2; ++seed) {
         EXPECT_EQ(MountRun(seed).run(kScenariosPerSeed / 2, &MountRun::shortened_beside_slow_writer), "") << seed;
     }
+    // Hidden readers delay the write's reply, until the mount offers the size that the kernel still has.
+    EXPECT_EQ(MountRun(90020).run(kScenariosPerSeed / 2, &MountRun::shortened_beside_slow_writer), "");
 }
 
 TEST(SimMounts, a_slow_reader_sees_no_padding_unless_a_bug_is_injected) {
