@@ -60,7 +60,8 @@
 // thread stores it. So:
 //
 // 13. Such a reply is held until a probe has shown the kernel's size, and then repeats that size. A later probe or
-//    refresh waits until the reply's thread has slept or run.
+//    refresh waits until the reply's thread has slept or run. If rule 6 ends the hold first, the reply has the size
+//    that the kernel most likely has.
 // 14. A write likewise raises the size when its thread runs again, even if another client has truncated the file since.
 //    So a short reply that ends before a write whose size no probe has shown waits for that thread and another probe.
 //
