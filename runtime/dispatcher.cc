@@ -94,6 +94,12 @@ struct Dispatcher::Cell {
           actor(spec.make()),
           random(random_stream_of(spec.address, root_seed)),
           next_request(first_request_id(root_seed, spec.address)) {}
+
+    // Moves a slice's worth of data behind the control messages that are waiting, and so ahead of later ones.
+    void promote_data() {
+        for (size_t moved = 0; moved < kMessagesPerActorAndTurn && !data.empty(); ++moved)
+            control.push_back(data.take_front());
+    }
 };
 
 // What an actor sees of the dispatcher while it handles one message.
@@ -491,6 +497,8 @@ size_t Dispatcher::run_slice(Cell& cell, size_t messages_max) {
         dispatch(cell, std::move(message));
         took_us = clock_.monotonic_us() - started_us;
     }
+    // If time has passed, periodic timers may be due again by the next slice, and would starve the data lane.
+    if (last == pb::Envelope::kTimerFired && took_us > 0) cell.promote_data();
     cell.is_ready = !cell.control.empty() || !cell.data.empty();
     if (cell.is_ready) {
         (took_us < kActorSliceUs ? ready_ : busy_).push_back(&cell);
@@ -605,10 +613,15 @@ void Dispatcher::clear(Cell& cell) {
     for (TimerId id : cell.timers) timer_facts_.erase({cell.spec.address, id});
     live_timers_ -= cell.timers.size();
     cell.timers.clear();
-    RingQueue<Message> waiting;
-    waiting.swap(cell.data);
-    cell.control.clear();
-    while (!waiting.empty()) enqueue(cell, waiting.take_front());  // Refused, each with its reason.
+    for (RingQueue<Message>* lane : {&cell.control, &cell.data}) {
+        RingQueue<Message> waiting;
+        waiting.swap(*lane);
+        while (!waiting.empty()) {
+            Message message = waiting.take_front();
+            // Refused, each with its reason.
+            if (lane_of(message->body_case()) == Lane::kData) enqueue(cell, std::move(message));
+        }
+    }
 }
 
 void Dispatcher::restart(Cell& cell) {

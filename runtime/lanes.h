@@ -13,7 +13,8 @@ enum class FullPolicy {
     kAccept,  // Never refused: its sender bounds how many there are.
 };
 
-// Control: short, urgent, and never behind bulk: votes, heartbeats, timers, completions.
+// Control: short and urgent: votes, heartbeats, timers, completions. They overtake data, except that up to 16 waiting
+// data messages join the control lane after a slice that ends with a timer.
 constexpr Lane lane_of(pb::Envelope::BodyCase body) {
     switch (body) {
         case pb::Envelope::kTimerFired:

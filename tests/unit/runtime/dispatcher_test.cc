@@ -363,6 +363,67 @@ TEST_F(DispatcherTest, a_chain_of_light_turns_waits_for_one_slice_of_a_busy_acto
     EXPECT_EQ(order, "srlsss");
 }
 
+TEST_F(DispatcherTest, timers_that_are_always_due_do_not_starve_replies) {
+    struct Polling {
+        pb::ActorKind actor;
+        uint64_t timers;
+        uint64_t turn_us;
+    };
+    Recorder port;
+    dispatcher.add_port({pb::PORT_KERNEL, 0}, &port);
+    // A slice ends after its time with the slow turns, and after its number of messages with the quick ones.
+    for (const Polling& polling :
+         {Polling{pb::ACTOR_MOUNT, 1, 1'500}, {pb::ACTOR_LOG, 3, 1'500}, {pb::ACTOR_RAFT, 64, 20}}) {
+        uint64_t asked = 0;
+        std::vector<RequestId> answered;
+        add(polling.actor, [&](Message message, Context& context) {
+            if (message->has_status_reply()) return answered.push_back(message->reply_to());
+            for (uint64_t i = 0; i < (message->has_flush() ? polling.timers : 1); ++i) context.arm_timer(200, 0);
+            context.ask(pb::PORT_KERNEL, message_of(pb::Flush()), 60'000'000);
+            ++asked;
+            clock.now += polling.turn_us;
+        });
+        dispatcher.send(polling.actor, message_of(pb::Flush()));
+        for (int round = 0; round < 200; ++round) {
+            for (const Message& request : std::exchange(port.messages, {}))
+                dispatcher.reply(reply_to(request), {pb::PORT_KERNEL, 0}, message_of(pb::StatusReply()));
+            if (!dispatcher.run(16, 1'000)) clock.now += 200;
+            dispatcher.fire_due();
+        }
+        EXPECT_GE(asked, 100U) << polling.timers;
+        EXPECT_LE(asked - answered.size(), 2 * polling.timers + 1) << polling.timers;
+        EXPECT_TRUE(std::ranges::is_sorted(answered));
+        dispatcher.end_actor({polling.actor, 0});
+        port.messages.clear();
+        run();
+    }
+}
+
+TEST_F(DispatcherTest, data_behind_a_timer_follows_earlier_control_and_is_refused_if_the_actor_ends) {
+    std::string order;
+    add(pb::ACTOR_LOG, [&](Message message, Context& context) {
+        order += message->has_timer_fired() ? 't' : message->has_drain() ? 'c' : 'd';
+        if (message->has_flush()) context.arm_timer(0, 0);
+        clock.now += 1'500;
+    });
+    dispatcher.send(pb::ACTOR_LOG, message_of(pb::Flush()));
+    run();
+    dispatcher.fire_due();
+    dispatcher.send(pb::ACTOR_LOG, message_of(pb::Drain()));
+    dispatcher.send(pb::ACTOR_LOG, message_of(pb::LogRead()));
+    pb::StatusCode refusal = pb::STATUS_OK;
+    dispatcher.ask(pb::ACTOR_LOG, message_of(pb::LogRead()), 60'000'000,
+                   [&](Message reply) { refusal = reply->request_failed().status().code(); });
+    dispatcher.run(1, 1'000);
+    dispatcher.send(pb::ACTOR_LOG, message_of(pb::Drain()));
+    dispatcher.run(1, 1'000);
+    dispatcher.run(1, 1'000);
+    EXPECT_EQ(order, "dtcd");
+    dispatcher.end_actor({pb::ACTOR_LOG, 0});
+    run();
+    EXPECT_EQ(refusal, pb::STATUS_UNAVAILABLE);
+}
+
 TEST_F(DispatcherTest, bulk_messages_are_data_and_votes_are_control) {
     EXPECT_EQ(lane_of(pb::Envelope::kRequestVote), Lane::kControl);
     EXPECT_EQ(lane_of(pb::Envelope::kDiskReply), Lane::kControl);
