@@ -29,7 +29,7 @@ QUERY = """
 for _ in range(5):
     counts = db.sql(f"SELECT count(*) FROM 's3://{env['B']}/rows/*.csv' GROUP BY version").fetchall()
     assert set(counts) == {(3000,)}, counts
-assert db.sql(f"SELECT sum(id) FROM '{env['M']}/sales data/*/*.parquet'").fetchone() == (435,)
+assert db.sql(f"SELECT sum(id) FROM '{env['M']}/sales data/*/*.parquet'").fetchall() == [(435,)]
 """
 
 

@@ -47,9 +47,9 @@ db.sql(f'''CREATE SECRET (TYPE s3, KEY_ID '{env["AWS_ACCESS_KEY_ID"]}', SECRET '
                           ENDPOINT '127.0.0.1:{env["PORT"]}', URL_STYLE 'path', USE_SSL false)''')
 db.sql(f"COPY (SELECT range AS id, 'a b+' || range % 3 AS part FROM range(30)) TO '{path}' "
        "(FORMAT parquet, PARTITION_BY part)")
-assert db.sql(f"SELECT sum(id), count(DISTINCT part) FROM '{path}/*/*.parquet'").fetchone() == (435, 3)
+assert db.sql(f"SELECT sum(id), count(DISTINCT part) FROM '{path}/*/*.parquet'").fetchall() == [(435, 3)]
 db.sql(f"COPY (SELECT range AS id FROM range(3000000)) TO '{path}/large.csv'")
-assert db.sql(f"SELECT max(id) FROM '{path}/large.csv'").fetchone() == (2999999,)
+assert db.sql(f"SELECT max(id) FROM '{path}/large.csv'").fetchall() == [(2999999,)]
 """
 
 
