@@ -1,10 +1,10 @@
 #include "runtime/dispatcher.h"
 
 #include <algorithm>
-#include <set>
 
 #include "messages/envelope.pb.h"
 #include "runtime/check.h"
+#include "runtime/dispatcher_cell.h"
 #include "runtime/lanes.h"
 #include "runtime/loop_scheduler.h"
 #include "runtime/message_of.h"
@@ -70,37 +70,6 @@ RandomStream random_stream_of(LocalAddress address, uint64_t root_seed) {
 RequestId first_request_id(uint64_t root_seed, LocalAddress address) {
     return (mix64(root_seed ^ mix64(stream_of(address) + 1)) & 0x7fffffff00000000u) | 1;
 }
-
-struct Dispatcher::Cell {
-    ActorSpec spec;
-    std::unique_ptr<Actor> actor;
-    uint32_t incarnation = 1;
-    RingQueue<Message> control;
-    RingQueue<Message> data;
-    bool is_ready = false;
-    RandomStream random;
-    uint64_t next_request = 0;
-    TimerId next_timer = 1;
-    std::set<TimerId> timers;
-    std::optional<Message> start;
-    uint32_t failures = 0;
-    bool overflow_logged = false;
-    bool has_ended = false;
-    uint32_t ended_instance_max = 0;    // Among the actors that the cell of kEndedInstance stands for.
-    ActorRecorder* recorder = nullptr;  // When this actor is recorded in full.
-
-    Cell(ActorSpec the_spec, uint64_t root_seed)
-        : spec(std::move(the_spec)),
-          actor(spec.make()),
-          random(random_stream_of(spec.address, root_seed)),
-          next_request(first_request_id(root_seed, spec.address)) {}
-
-    // Moves a slice's worth of data behind the control messages that are waiting, and so ahead of later ones.
-    void promote_data() {
-        for (size_t moved = 0; moved < kMessagesPerActorAndTurn && !data.empty(); ++moved)
-            control.push_back(data.take_front());
-    }
-};
 
 // What an actor sees of the dispatcher while it handles one message.
 class Dispatcher::ContextOfTurn final : public Context {
@@ -498,7 +467,7 @@ size_t Dispatcher::run_slice(Cell& cell, size_t messages_max) {
         took_us = clock_.monotonic_us() - started_us;
     }
     // If time has passed, periodic timers may be due again by the next slice, and would starve the data lane.
-    if (last == pb::Envelope::kTimerFired && took_us > 0) cell.promote_data();
+    if (last == pb::Envelope::kTimerFired && took_us > 0) cell.promote_data(kMessagesPerActorAndTurn);
     cell.is_ready = !cell.control.empty() || !cell.data.empty();
     if (cell.is_ready) {
         (took_us < kActorSliceUs ? ready_ : busy_).push_back(&cell);
