@@ -10,6 +10,8 @@ import tempfile
 import time
 import unittest
 import zlib
+from concurrent.futures import ThreadPoolExecutor
+from datetime import UTC, datetime
 
 from file_text_test import SAMPLES, archive, mail, pdf, word
 from search_kit import Search, basic, free_port, serve_search, wait_until
@@ -340,6 +342,34 @@ class SharedDrive(AccessTest):
         self.assertEqual(self.unread(),
                          dict.fromkeys(["png.docx", "jpeg.docx", "tiff.docx", "bare.docx", "slide.pptx"], ["scan"]))
         self.assertEqual(len(self.found("annex")), 7)
+
+    def test_a_file_that_changes_during_a_search_is_a_hit_only_if_it_passes_the_filters(self) -> None:
+        count = 8
+        self.begin({f"{kind}{number}": content for number in range(count)
+                    for kind, content in (("blob", bytes(range(256))), ("note", b"harbour"))})
+        before = datetime.now(UTC).isoformat(timespec="milliseconds")
+        self.assertEqual((len(self.unread()), len(self.found("harbour"))), (count, count))
+
+        def hits_until_none(request: dict[str, object]) -> list[dict]:
+            client, seen = self.client(self.root), []
+
+            def has_none() -> bool:
+                for _ in range(20):
+                    hits = client.ok("POST", "/_file_search", {"size": 50, **request})["hits"]["hits"]
+                    seen.extend(hits)
+                return not hits
+            wait_until("all files have changed", has_none, seconds=120)
+            return seen
+
+        with ThreadPoolExecutor(2) as pool:
+            unread = pool.submit(hits_until_none, {"unread": True})
+            old = pool.submit(hits_until_none, {"query": "harbour", "before": before})
+            for number in range(count):
+                for kind in "blob", "note":
+                    self.do("fs", "put", "-", f"/d/{kind}{number}", content=b"harbour office")
+                self.settle()
+        self.assertEqual({"unread_reasons" in hit for hit in unread.result()}, {True})
+        self.assertEqual({hit["_source"]["size"] for hit in old.result()}, {len(b"harbour")})
 
     @unittest.skipUnless(HAS_POPPLER and shutil.which("tesseract"), "needs poppler-utils and tesseract-ocr")
     def test_scans_become_searchable_with_tesseract(self) -> None:

@@ -305,7 +305,9 @@ Task<> IndexView::count_statuses(bool shares_files, FileCounts* counts) {
 }
 
 Task<std::vector<FoundFile>> IndexView::fetch(std::vector<std::string> keys, Json highlighted) {
-    Json body = columns_request(field_query("bool", "filter", keys_query(keys)), keys.size());
+    Json filters = filters_;  // A file may have changed since it was ranked.
+    filters.push(keys_query(keys));
+    Json body = columns_request(field_query("bool", "filter", std::move(filters)), keys.size());
     body["_source"] = Json::array({"type", "bucket", "path", "path_encoded", "size", "modified", "metadata"});
     if (request_.lists_unread) body["_source"].push(kContentStatusField);
     if (request_.has_snippets && !vector.is_null()) {
@@ -331,6 +333,7 @@ Task<std::vector<FoundFile>> IndexView::fetch(std::vector<std::string> keys, Jso
     }
     Json response = co_await search(std::move(body));
     std::vector<FoundFile> files = co_await readable_in(std::move(response), keys.size(), true);
+    if (request_.lists_unread) std::erase_if(files, [](const FoundFile& file) { return reasons_of(file).empty(); });
     for (FoundFile& file : files) {
         const auto& best = file.hit.get("inner_hits").get(kPassagesField).get("hits").get("hits").items();
         if (!best.empty()) file.hit.add("passage", best[0].get("_source"));
