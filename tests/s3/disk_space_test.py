@@ -56,7 +56,8 @@ class DiskSpace(PagedTest):
         while (answer := self.s3.ask("PUT", f"data/{count}", None, content)).status == 200:
             count += 1
         self.assertEqual(answer.status, 507)
-        wait_until("health warns, and succeeds", lambda: "disk: the disk is full" in self.command(0, "health"))
+        servers = f"--servers={self.store.servers()}"  # Without it, a node on the default HTTP port would answer.
+        wait_until("health warns, and succeeds", lambda: "disk: the disk is full" in self.command(0, "health", servers))
         self.assertEqual(self.s3.get("data/0").body, content)
         self.s3.ok("DELETE", "data/0")
 
