@@ -215,10 +215,11 @@ class FileText(ClusterTest):
         self.nodes.fs("mkdir", "/d")
         for name, content in files.items():
             self.nodes.put(f"/d/{name}", content)
-        self.do("index", "attach", "/d", "--wait")
+        # Some documents take many seconds of CPU time, which other suites share.
+        self.do("index", "attach", "/d", "--wait", timeout=300)
 
-    def do(self, *words):
-        done = self.nodes.sandstore(*words)
+    def do(self, *words, **options):
+        done = self.nodes.sandstore(*words, **options)
         self.assertEqual(done.returncode, 0, done.stderr)
         return done.stdout.decode()
 
