@@ -378,7 +378,7 @@ class Addresses(ToolsTest):
         plain = self.user("plain")
         self.refused("AccessDenied", plain, "s3", "ls", "s3://bucket")
         self.assertIn(b"bucket", self.ok({}, "s3", "ls", f"--cluster-key-file={self.key_file}"))
-        self.ok(plain, "health")
+        self.ok(plain, "health", f"--servers={self.nodes.servers()}")
         stopped = f"127.0.0.1:{free_port()}"
         self.refused(stopped, plain, "health", f"--servers={self.nodes.servers()},{stopped}")
         self.refused(stopped, {**plain, "HTTP_ADDR": stopped}, "health")
