@@ -491,7 +491,7 @@ void KernelSizes::on_fetched(uint64_t inode, Resize& resize, Target target, Cont
 }
 
 void KernelSizes::begin_attempt(uint64_t inode, Resize& resize, Context& context) {
-    if (waits_for_target_page(inode, resize, context)) return;
+    if (resize.awaits_write || waits_for_target_page(inode, resize, context)) return;
     Bounds& bounds = bounds_[inode];
     if (resize.target->attributes.size() > bounds.low && evict(inode, context)) return;
     resize.attempt = Attempt{.id = next_attempt_++, .target = *resize.target, .old_size = bounds.low};
@@ -619,8 +619,10 @@ void KernelSizes::fail_attempt(uint64_t inode, Resize& resize, Context& context)
     const bool may_block_append = file != nullptr && file->writers > 0 && !resize.lock.is_held() &&
                                   !bounds.is_truncated && bounds.truncations == 0 &&
                                   std::ranges::any_of(resize.reads, has_last_page);
-    if (++resize.failures < (may_block_append ? kFailuresBesideAppendMax : kSizeFailuresMax))
+    if (++resize.failures < (may_block_append ? kFailuresBesideAppendMax : kSizeFailuresMax)) {
+        resize.awaits_write = bounds.unanswered_end != 0 && !planted("held-write-fails-read");
         return pause(inode, resize, resize.failures - 1, context);
+    }
     release_lock(resize, context);
     resize.failures = 0;
     resize.target.reset();

@@ -65,6 +65,10 @@
 // 14. A write likewise raises the size when its thread runs again, even if another client has truncated the file since.
 //    So a short reply that ends before a write whose size no probe has shown waits for that thread and another probe.
 //
+// The kernel also ignores every refresh while the mount holds the reply to such a write, which can last seconds. So:
+//
+// 15. After a refresh has failed beside a held write, the next one waits for that write's reply.
+//
 // All other held calls end at the mount's timeout, and a change of size ends when no call waits for it. A read whose
 // size cannot be set fails with ESTALE.
 #pragma once
@@ -299,6 +303,7 @@ class KernelSizes : public MountPart {
         bool is_probing = false;
         bool is_fetching = false;
         bool is_pausing = false;
+        bool awaits_write = false;  // Rule 15.
     };
 
     void advance(uint64_t inode, Context& context);

@@ -120,6 +120,10 @@ KernelSizes::Next KernelSizes::hold_write(const Call& call, uint64_t inode, uint
     return [this, call, inode](Context& turn) {
         bounds_[inode].unanswered_end = 0;
         mount_.calls.answer(call, pb::Status(), turn);
+        const auto found = resizes_.find(inode);
+        if (found == resizes_.end() || !std::exchange(found->second.awaits_write, false)) return;
+        found->second.lock.polls = 0;
+        pause(inode, found->second, 0, turn);
     };
 }
 

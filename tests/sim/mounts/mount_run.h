@@ -56,6 +56,7 @@ class MountRun {
     void grown_under_slow_reader();
     void shortened_beside_change();
     void shortened_beside_slow_writer();
+    void shortened_beside_held_write();
     void appended_beside_hidden_reader();
     void busy_reader();  // It needs run_without_faults().
     void growing_under_visitors();
@@ -90,6 +91,7 @@ class MountRun {
 
     void change_tree(SimKernel& kernel, const std::string& path);
     void disturb();
+    void write_beside_truncation(const std::string& path, const File& file, uint64_t offset, uint64_t delay_us);
     void grow_under_slow_reader(unsigned flags, const std::function<void(const std::string&, const File&)>& grow);
     void append_without_mount(const std::string& path, const std::string& text);
     bool reader_finds_append(unsigned flags, size_t appended_bytes);

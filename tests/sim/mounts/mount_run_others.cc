@@ -84,6 +84,19 @@ void MountRun::shortened_beside_change() {
     two_->close(reader);
 }
 
+// Another client truncates the file to five bytes, `delay_us` after the write has begun.
+void MountRun::write_beside_truncation(const std::string& path, const File& file, uint64_t offset, uint64_t delay_us) {
+    pb::Mutation cut;
+    cut.mutable_set_attributes()->mutable_at()->set_path(path);
+    cut.mutable_set_attributes()->set_size(5);
+    const auto is_cut = std::make_shared<bool>(false);
+    cluster_.runtime().schedule(delay_us, [this, cut, is_cut] {
+        cluster_.ask("client-3", message_of(cut), 10 * kSecond, [is_cut](const Message&) { *is_cut = true; });
+    });
+    require_ok(two_->write(file, offset, "second"), "write");
+    require(cluster_.runtime().run_until([is_cut] { return *is_cut; }, 20 * kSecond), "a truncation never ended");
+}
+
 // Another client truncates the file before the thread of a write has raised the kernel's size.
 void MountRun::shortened_beside_slow_writer() {
     const std::string path = new_name();
@@ -92,20 +105,33 @@ void MountRun::shortened_beside_slow_writer() {
     const File log = must_open(*two_, path, SimKernel::kWrite | (random_.below(2) == 0 ? SimKernel::kAppend : 0U));
     two_->read(reader);
     two_->start_readers(reader, static_cast<int>(1 + random_.below(4)));
-    pb::Mutation cut;
-    cut.mutable_set_attributes()->mutable_at()->set_path(path);
-    cut.mutable_set_attributes()->set_size(5);
-    const auto is_cut = std::make_shared<bool>(false);
-    cluster_.runtime().schedule(kSecond / 20, [this, cut, is_cut] {
-        cluster_.ask("client-3", message_of(cut), 10 * kSecond, [is_cut](const Message&) { *is_cut = true; });
-    });
     two_->write_delay_us = kSecond / 8;  // A mount that cannot see the thread waits longer than this.
-    require_ok(two_->write(log, 5, "second"), "write");
+    write_beside_truncation(path, log, 5, kSecond / 20);
     two_->write_delay_us = 0;
-    require(cluster_.runtime().run_until([is_cut] { return *is_cut; }, 20 * kSecond), "a truncation never ended");
     two_->stop_readers();
     require_ok(two_->close(log), "close");
     two_->close(reader);
+    files_[path] = stored(path);
+    expect_at_open(*two_, path);
+}
+
+// Another client truncates the file while the mount holds the reply to a write for a slow reader.
+void MountRun::shortened_beside_held_write() {
+    const std::string path = new_name();
+    constexpr uint64_t kSize = SimKernel::kPageBytes + 5;
+    put(*one_, path, std::string(kSize, 'a'));
+    const File slow = must_open(*two_, path, 0);
+    const File reader = must_open(*two_, path, 0);
+    const File log = must_open(*two_, path, SimKernel::kWrite | (random_.below(2) == 0 ? SimKernel::kAppend : 0U));
+    two_->begin_slow_read(slow, 1, random_.below(2) == 0, 4'900'000);  // The mount waits for at most five seconds.
+    put(*one_, path, std::string(kSize, 'b'));
+    two_->start_readers(reader, static_cast<int>(1 + random_.below(4)));
+    write_beside_truncation(path, log, kSize, kSecond / 4);
+    two_->stop_readers();
+    require(!two_->end_slow_read().contains('\0'), "a slow reader got zeros that nobody wrote");
+    require_ok(two_->close(log), "close");
+    two_->close(reader);
+    two_->close(slow);
     files_[path] = stored(path);
     expect_at_open(*two_, path);
 }

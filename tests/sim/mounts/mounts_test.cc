@@ -52,6 +52,13 @@ TEST(SimMounts, a_slow_writer_uncovers_no_padding_after_a_truncation) {
     EXPECT_EQ(MountRun(90020).run(kScenariosPerSeed / 2, &MountRun::shortened_beside_slow_writer), "");
 }
 
+TEST(SimMounts, a_held_write_fails_no_read_after_a_truncation) {
+    const uint64_t first = number_from_environment("SANDSTORE_MOUNT_FIRST_SEED", 1);
+    for (uint64_t seed = first; seed < first + number_from_environment("SANDSTORE_MOUNT_SEEDS", 20) / 3; ++seed) {
+        EXPECT_EQ(MountRun(seed).run(kScenariosPerSeed / 8, &MountRun::shortened_beside_held_write), "") << seed;
+    }
+}
+
 TEST(SimMounts, a_slow_reader_sees_no_padding_unless_a_bug_is_injected) {
     const uint64_t first = number_from_environment("SANDSTORE_MOUNT_FIRST_SEED", 1);
     for (const auto scenario : {&MountRun::appended_under_slow_reader, &MountRun::extended_under_slow_reader,
@@ -279,6 +286,7 @@ constexpr InjectedBug kInjectedBugs[] = {
     {"change-guesses-size", &MountRun::shortened_beside_change, "zeros that nobody wrote"},
     {"late-change-restores-size", &MountRun::shortened_beside_change, "zeros that nobody wrote"},
     {"late-write-raises-size", &MountRun::shortened_beside_slow_writer, "zeros that nobody wrote"},
+    {"held-write-fails-read", &MountRun::shortened_beside_held_write, "a reader failed with STATUS_ESTALE"},
     {"probe-outdates-itself", &MountRun::growing_under_visitors, "a reader failed with STATUS_DEADLINE_EXCEEDED"},
     {"held-lookup-blocks-probe", &MountRun::growing_under_visitors, "a reader failed with STATUS_DEADLINE_EXCEEDED"},
     {"write-supersedes-found-size", &MountRun::growing_beside_writer, "a reader got an old size"},

@@ -185,10 +185,11 @@ class SimKernel final : public Port {
     void later(std::function<void()> next);  // When a thread that is ready gets to run.
     pb::KernelReply wait_for(const std::function<void(Done)>& start);
     void adopt(const pb::KernelReply& reply, uint64_t version, std::function<void()> done);
-    void drop_pages(uint64_t inode, uint64_t first, uint64_t last, std::function<void()> done);
+    void drop_pages(uint64_t inode, uint64_t first, uint64_t last, std::function<void()> done,
+                    std::function<void()> on_locked = nullptr);
     void begin_getattr(uint64_t inode, bool is_own, Done done, uint32_t thread = 0);
     void begin_fill(const File& file, uint64_t page, Done done, uint32_t thread = 0);
-    void run_reader(const File& file, bool stats);
+    void run_reader(const File& file, uint32_t thread, bool stats);
     bool note_reader_failure(const Message& reply);  // Returns whether it is one.
     void run_visitor();
     void after_attributes(uint64_t inode, std::function<void()> next);
@@ -205,6 +206,7 @@ class SimKernel final : public Port {
     using Evicted = std::function<void(pb::StatusCode code)>;
     void run_eviction(uint64_t inode, uint64_t page, const Evicted& done);
     void evict_page(uint64_t inode, uint64_t page, uint64_t deadline_us, const Evicted& done);
+    bool has_slow_reader(uint64_t inode, uint64_t page);  // If so, the kernel cannot evict that page.
     void await_threads(const pb::InodeStep& step, std::function<void()> done);
     uint64_t until(const pb::KernelReply& reply);
     void set_entry(const Name& name, uint64_t inode);

@@ -41,8 +41,9 @@ void SimKernel::adopt(const pb::KernelReply& reply, uint64_t version, std::funct
 }
 
 // One page after the other, waiting for each that is being read.
-void SimKernel::drop_pages(uint64_t inode, uint64_t first, uint64_t last, std::function<void()> done) {
-    later([this, inode, first, last, done = std::move(done)] {
+void SimKernel::drop_pages(uint64_t inode, uint64_t first, uint64_t last, std::function<void()> done,
+                           std::function<void()> on_locked) {
+    later([this, inode, first, last, done = std::move(done), on_locked = std::move(on_locked)] {
         const auto found = inodes_.find(inode);
         if (found == inodes_.end()) return done();
         Inode& cached = found->second;
@@ -51,6 +52,7 @@ void SimKernel::drop_pages(uint64_t inode, uint64_t first, uint64_t last, std::f
         std::erase_if(cached.pages, [&](const auto& page) {
             return page.first >= first && page.first <= (waits ? *locked : last) && !cached.dirty.contains(page.first);
         });
+        if (waits && on_locked) on_locked();
         waits ? drop_pages(inode, *locked, last, done) : done();
     });
 }
@@ -93,7 +95,7 @@ void SimKernel::begin_fill(const File& file, uint64_t page, Done done, uint32_t 
 
 void SimKernel::start_readers(const File& file, int count) {
     read_inode_ = file.inode;
-    for (readers_ = 0; readers_ < count; ++readers_) run_reader(file, readers_ % 2 == 1);
+    for (readers_ = 0; readers_ < count; ++readers_) run_reader(file, next_thread_++, readers_ % 2 == 1);
 }
 
 void SimKernel::stop_readers() {
@@ -104,12 +106,12 @@ void SimKernel::stop_readers() {
     if (!readers_fault_.empty()) throw MountViolation(readers_fault_);
 }
 
-void SimKernel::run_reader(const File& file, bool stats) {
-    const Done next = [this, file, stats](const Message& reply) {
+void SimKernel::run_reader(const File& file, uint32_t thread, bool stats) {
+    const Done next = [this, file, thread, stats](const Message& reply) {
         note_reader_failure(reply);
-        run_reader(file, stats);
+        run_reader(file, thread, stats);
     };
-    later([this, file, stats, next] {
+    later([this, file, thread, stats, next] {
         if (read_inode_ == 0) {
             --readers_;
             return;
@@ -118,10 +120,10 @@ void SimKernel::run_reader(const File& file, bool stats) {
         // It may have looked at the size before that fell.
         const uint64_t page = random_.below(inode.attributes.size() / kPageBytes + 2);
         if (stats && inode.attributes_until_us == 0 && random_.below(4) == 0)
-            return begin_getattr(file.inode, false, next);
-        if (random_.below(8) == 0) inode.pages.erase(page);
-        inode.pages.contains(page) || inode.reading.contains(page) ? run_reader(file, stats)
-                                                                   : begin_fill(file, page, next);
+            return begin_getattr(file.inode, false, next, thread);
+        if (random_.below(8) == 0 && !has_slow_reader(file.inode, page)) inode.pages.erase(page);
+        inode.pages.contains(page) || inode.reading.contains(page) ? run_reader(file, thread, stats)
+                                                                   : begin_fill(file, page, next, thread);
     });
 }
 

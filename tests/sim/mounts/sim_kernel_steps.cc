@@ -1,6 +1,8 @@
 // The part of SimKernel that carries out pb::InodeStep as net/fuse/inode_steps.cc does, and the overlapping lookups
 // that a step causes when it finds no descriptor.
 #include <algorithm>
+#include <memory>
+#include <utility>
 
 #include "runtime/message_of.h"
 #include "runtime/names.h"
@@ -12,6 +14,7 @@ namespace sandstore {
 namespace {
 
 constexpr uint64_t kEvictionMaxUs = 50'000;
+constexpr uint64_t kBlockedDropUs = 500;  // Until the mount notices that a drop waits for a page.
 
 }  // namespace
 
@@ -134,8 +137,7 @@ void SimKernel::run_eviction(uint64_t inode, uint64_t page, const Evicted& done)
 void SimKernel::evict_page(uint64_t inode, uint64_t page, uint64_t deadline_us, const Evicted& done) {
     Inode& cached = inodes_.at(inode);
     if (page * kPageBytes >= cached.attributes.size()) return done(pb::STATUS_ENOENT);
-    const bool has_reader = slow_read_.inode == inode && slow_read_.page == page && !slow_read_.copied &&
-                            slow_read_.fill == cached.fills[page];
+    const bool has_reader = has_slow_reader(inode, page);
     const bool has_writer = cached.write_end && *cached.write_end > page * kPageBytes;
     const bool is_used = cached.pages.contains(page) && (has_reader || has_writer || cached.dirty.contains(page));
     if (!is_used && !cached.reading.contains(page)) {
@@ -163,7 +165,12 @@ void SimKernel::run_drop(const pb::InodeStep& step, std::function<void()> done) 
         rest.set_only_if_mapped(false);
         return after_reply(begin_writeback(step.inode(), *dirty), [this, rest, done] { run_drop(rest, done); });
     }
-    drop_pages(step.inode(), step.offset() / kPageBytes, last, std::move(done));
+    const auto end = [waiting = std::make_shared<std::function<void()>>(std::move(done))] {
+        if (*waiting) std::exchange(*waiting, nullptr)();
+    };
+    const auto on_locked = [this, end] { cluster_.runtime().schedule(kBlockedDropUs, end, id_); };
+    drop_pages(step.inode(), step.offset() / kPageBytes, last, end,
+               step.ends_at_locked_page() ? on_locked : std::function<void()>());
 }
 
 }  // namespace sandstore

@@ -142,6 +142,11 @@ void SimKernel::take_page_slowly(const File& file, uint64_t page, bool was_cache
     if (wait_for(fill).status().code() != pb::STATUS_OK) throw MountViolation("a read has failed");
 }
 
+bool SimKernel::has_slow_reader(uint64_t inode, uint64_t page) {
+    return slow_read_.inode == inode && slow_read_.page == page && !slow_read_.copied &&
+           slow_read_.fill == inodes_.at(inode).fills[page];
+}
+
 std::string SimKernel::end_slow_read() {
     if (!cluster_.runtime().run_until([this] { return slow_read_.copied.has_value(); }, 10 * kTimeoutUs))
         throw MountViolation("a slow read has not ended");
