@@ -23,6 +23,7 @@ namespace {
 
 constexpr uint64_t kMs = 1000;
 constexpr uint64_t kSecond = 1000 * kMs;
+constexpr size_t kCreatesMin = 6;
 constexpr const char* kUuid = "0123456789012345678901";
 
 using Action = WriteItem::Action;
@@ -112,6 +113,8 @@ class ShardRun {
     // Returns what the recovery says is lost. If that is nothing, every acknowledged write is checked.
     std::string damage_every_replica_and_recover() {
         keep_busy(4 * kSecond);
+        // The operations are drawn at random, so a few seeds have too few of this kind.
+        while (once_.size() < kCreatesMin) finish(put_once(any_node().client));
         is_over_ = true;
         cluster_.runtime().run_for(15 * kSecond);
         await_health();
@@ -429,7 +432,7 @@ class ShardRun {
         cluster_.runtime().run_for(15 * kSecond);
         const std::vector<ShardAnswer> answers = await_health();
         for (const ShardAnswer& answer : answers) expect(answer.body == answers[0].body, "the replicas differ");
-        expect(counter_ > 0 && once_.size() > 5, "too few writes succeeded");
+        expect(counter_ > 0 && once_.size() >= kCreatesMin, "too few writes succeeded");
         ShardClient& client = any_node().client;
         for (const auto& [id, versions] : versions_) finish(read_version(client, id));
         for (const auto& [id, is_acknowledged] : once_) {
@@ -483,7 +486,8 @@ TEST(SimShard, a_short_stall_of_a_replica_leaves_no_write_on_one_disk) {
 
 TEST(SimShard, replicas_that_are_all_damaged_recover_and_report_any_loss) {
     int without_loss = 0;
-    for (uint64_t seed = 1; seed <= setting("SANDSTORE_SHARD_SEEDS", 3); ++seed) {
+    const uint64_t first = setting("SANDSTORE_SHARD_FIRST_SEED", 1);
+    for (uint64_t seed = first; seed < first + setting("SANDSTORE_SHARD_SEEDS", 3); ++seed) {
         SCOPED_TRACE(seed);
         without_loss += ShardRun(seed).damage_every_replica_and_recover().empty() ? 1 : 0;
     }
