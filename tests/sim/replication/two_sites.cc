@@ -325,6 +325,13 @@ void TwoSites::restore(const Objects& backup) {
         }
     }
     sites_["a"] = backup;
+    // Site b may bring back what came after the backup.
+    for (auto& [place, contents] : arrived_) {
+        if (place.first != "a") continue;
+        const uint64_t saved_at = backup.contains(place.second) ? backup.at(place.second).written_at : 0;
+        const std::string saved = backup.contains(place.second) ? backup.at(place.second).content : "";
+        std::erase_if(contents, [&](const auto& one) { return one.second > saved_at && one.first != saved; });
+    }
 }
 
 // --- The operator
