@@ -74,7 +74,10 @@ bool ReplicaGuard::was_equal_replica(const Replica& replica, const Evidence& evi
 // Sending that object again would undo the client's restore.
 Task<bool> ReplicaGuard::is_restored_by_client(const SourceObject& object, const Replica& replica,
                                                const Evidence& evidence) {
-    if (!running_.keeps_versions || evidence.is_new_change || replica.lineage.has_origin()) co_return false;
+    // A target also has old versions if its versioning is suspended, or could not be read when the job began.
+    const bool shows_versions = replica.headers.contains(kVersionIdHeader) && !planted("restore-needs-versioning");
+    if (!running_.keeps_versions && !shows_versions) co_return false;
+    if (evidence.is_new_change || replica.lineage.has_origin()) co_return false;
     if (planted("restored-version-is-a-replica")) co_return false;
     const RemoteBucket::Versions earlier = co_await running_.target.earlier_versions(replica.key);
     const auto may_be_original = [&replica](const RemoteBucket::Version& version) {

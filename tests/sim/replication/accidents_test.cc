@@ -153,6 +153,25 @@ TEST(SimAccidents, a_version_that_a_client_restores_is_a_clients_write) {
     });
 }
 
+template <bool kIsSuspendedFirst>
+void restore_beside_suspension(TwoSites& sites) {
+    sites.put("a", "0");
+    sites.check(sites.await_sync("a", 10), "the change does not arrive");
+    sites.command("pause");
+    sites.pass(5);
+    if (kIsSuspendedFirst) sites.suspend_versioning();
+    sites.restore_version("0");
+    sites.suspend_versioning();
+    sites.command("resume");
+    sites.pass(5);
+    sites.check(!sites.await_sync("a", 10), "the restore is undone");
+}
+
+TEST(SimAccidents, a_restored_version_stays_when_versioning_is_suspended) {
+    expect_harmless("restore-needs-versioning", {kVersionedTarget}, restore_beside_suspension<false>);
+    expect_harmless("restore-needs-versioning", {kVersionedTarget}, restore_beside_suspension<true>);
+}
+
 TEST(SimAccidents, overwrite_newer_covers_no_later_write_after_the_clock_is_set_back) {
     expect_harmless("overwrite-newer-lasts", {kPlainTarget}, [](TwoSites& sites) {
         sites.shift_clock(600);
