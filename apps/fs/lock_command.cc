@@ -74,6 +74,7 @@ class Signals {
         sigemptyset(&set_);
         for (const int number : {SIGINT, SIGTERM, SIGHUP, SIGCHLD}) sigaddset(&set_, number);
         if (gets_group()) sigaddset(&set_, SIGTSTP);  // Not this process alone: it keeps the lock.
+        sigaddset(&set_, SIGPIPE);  // A message that nobody reads must not leave the program running without the lock.
         sigprocmask(SIG_BLOCK, &set_, &before_);
     }
     // 0: none within that time.

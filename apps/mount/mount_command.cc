@@ -8,7 +8,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <csignal>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
@@ -128,7 +127,6 @@ std::string run_in_background(const MountSettings& settings) {
         // Not earlier: while an automount is pending, only the automounter's process group can reach the directory.
         setsid();
         // Programs may depend on the mount by now, so it continues if the first process was killed.
-        std::signal(SIGPIPE, SIG_IGN);
         std::ignore = ::write(channel[1], words.data(), words.size());
         ::close(channel[1]);
         // Whoever reads the output of this command must see its end.

@@ -387,6 +387,7 @@ class Mounted {
 }  // namespace
 
 std::string run_mount(const MountSettings& settings, const std::function<void()>& ready) {
+    signal(SIGPIPE, SIG_IGN);  // A mount holds unwritten data, so it outlives the reader of its log.
     return Mounted(settings).run(ready);
 }
 

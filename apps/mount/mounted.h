@@ -41,6 +41,7 @@ struct MountSettings {
 
 // Mounts, calls `ready`, and serves until the directory is unmounted, SIGTERM or SIGINT comes, or another process takes
 // over; all that was written is stored before it returns. What went wrong, as a sentence; or nothing.
+// The process ignores SIGPIPE from then on.
 std::string run_mount(const MountSettings& settings, const std::function<void()>& ready);
 
 }  // namespace sandstore

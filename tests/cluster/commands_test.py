@@ -148,6 +148,21 @@ class LocalTargets(ClusterTest):
             self.assertRegex(done.stderr, b"cannot write to standard output|No space left on device", words)
 
 
+class BrokenPipes(ClusterTest):
+    def test_only_a_closed_output_ends_a_command_without_a_message(self):
+        nodes = self.cluster(size=1).start()
+        nodes.await_ready()
+        nodes.put("/large", bytes(1 << 20))
+        reader = self.begin_sandstore(nodes, "fs", "cat", "/large")
+        reader.stdout.close()
+        self.assertEqual((reader.wait(harness.PATIENCE_S), reader.stderr.read()), (-signal.SIGPIPE, b""))
+        os.mkfifo(fifo := f"{nodes.folder}/fifo")
+        writer = self.begin_sandstore(nodes, "fs", "get", "/large", fifo)
+        os.close(os.open(fifo, os.O_RDONLY))
+        self.assertEqual(writer.wait(harness.PATIENCE_S), 1)
+        self.assertIn(b"Broken pipe", writer.stderr.read())
+
+
 class Policies(unittest.TestCase):
     """sandstore policy check: what people and scripts are told about a document."""
 

@@ -99,6 +99,13 @@ class Lock(ClusterTest):
         self.assertEqual(holder.returncode, NO_LOCK)
         self.assertIn(b"/job is lost", holder.stderr.read())
 
+    def test_a_lost_lock_is_handled_even_if_nobody_reads_the_message(self):
+        holder = self.hold("/job")
+        holder.stderr.close()
+        self.nodes.fs("rm", "/job")
+        self.assertEqual(holder.wait(PATIENCE_S), NO_LOCK)
+        self.assertEqual(holder.stdout.read(), b"")
+
 
 if __name__ == "__main__":
     harness.main(at_once=4)

@@ -43,9 +43,9 @@ class OneNode(MountTest):
         self.nodes.put("/file", b"text")
         self.addCleanup(run, ["chattr", "-R", "-i", self.point])
 
-    def start_mount(self, *options, prefix=()):
+    def start_mount(self, *options, prefix=(), log=subprocess.DEVNULL):
         process = spawn([*prefix, SANDSTORE, "mount", "-f", self.nodes.servers(), self.point, *options],
-                        env=clean_environment(), stdout=subprocess.DEVNULL)
+                        env=clean_environment(), stdout=log)
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
         self.addCleanup(run, ["umount", "-l", "-c", self.point])
@@ -149,6 +149,16 @@ class DailyUse(OneNode):
         self.stop(self.start_mount(), signal.SIGINT)
         self.assertRaises(PermissionError, (self.point / "stray").touch)
 
+    def test_a_mount_outlives_the_reader_of_its_log(self):
+        unread, log = os.pipe()
+        os.close(unread)
+        self.addCleanup(os.close, log)
+        process = self.start_mount("--log-level=debug", log=log)
+        (self.point / "written").write_bytes(b"stored")
+        process.terminate()
+        self.assertEqual(process.wait(PATIENCE_S), 1, "it reports that its output was lost")
+        self.assertEqual(self.nodes.cat("/written"), b"stored")
+
     def test_a_mount_unmounts_only_itself(self):
         old = self.start_mount()
         old.send_signal(signal.SIGHUP)  # Only reopens the log file.
@@ -241,6 +251,21 @@ class Handover(OneNode):
         self.stop(process)
         self.assertRaises(PermissionError, (self.point / "stray").touch)
         self.assertEqual(self.mounts(), [])
+
+    def test_a_successor_that_is_stopped_during_a_call_stores_its_writes(self):
+        process, node = self.take_over(self.start_mount()), self.nodes.nodes[0].child
+        written = self.opened(self.point / "written")
+        os.fsync(written)
+        self.addCleanup(node.send_signal, signal.SIGCONT)
+        pause(node)
+        with ThreadPoolExecutor() as pool:
+            waiting = pool.submit(os.mkdir, self.point / "late")
+            self.assertRaises(TimeoutError, waiting.result, 0.2)
+            os.write(written, b"x" * MIB)
+            process.terminate()
+            self.assertIsInstance(waiting.exception(PATIENCE_S), OSError)
+        node.send_signal(signal.SIGCONT)
+        self.assertEqual((process.wait(PATIENCE_S), self.nodes.cat("/written").count(b"x")), (0, MIB))
 
     # The old process exits without answering the lock waits that it has passed on, so libfuse never frees them.
     @mock.patch.dict(os.environ, LSAN_OPTIONS="detect_leaks=0")
